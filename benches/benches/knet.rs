@@ -7,7 +7,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use ringwright_knet::{Config, Credentials, Input, Key, Knet, Output, Slots, Suite};
+use ringwright_node::unstable::knet::{
+    Config, Credentials, Input, Key, Knet, Output, Slots, Suite,
+};
 use ringwright_totem::{Instant, NodeId, Target};
 
 /// Lengths of messages: a token, a packet that fits into a datagram, and one that doesn't.

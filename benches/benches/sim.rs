@@ -9,7 +9,7 @@ use ringwright_sims::run::run_until;
 use ringwright_sims::scenario::{self, Options};
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{Implementation, Settings, Step, Turmoil, World};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 const NODES: u32 = 3;
 const LENGTH: Duration = Duration::from_mins(1);

@@ -6,9 +6,10 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::manager::{self, Change, Manager, Settings};
-use ringwright_stack::resource::{Action, ExitCode, Operation, Outcome, Renewal};
-use ringwright_stack::{Config, Event, Input, Instant, Node, NodeId, Output, Stable, Target};
+use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, Outcome, Renewal};
+use ringwright_node::unstable::manager::{self, Change, Manager, Settings};
+use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_totem::{Event, Instant, NodeId, Stable, Target};
 
 /// Nodes 1 to n, and resources that they share.
 pub struct ManagedCluster {

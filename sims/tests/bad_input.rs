@@ -5,11 +5,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_sims::script::Store;
 use ringwright_sims::{Rng, ScriptedCluster};
-use ringwright_stack::{NodeId, RingId};
 use ringwright_totem::ring::RING_SEQ_MAX;
 use ringwright_totem::wire::{
     Commit, CommitEntry, Frame, Header, Join, MAGIC, Mcast, MergeDetect, NORMAL, SenderLease, Token,
 };
+use ringwright_totem::{NodeId, RingId};
 
 fn ring_of_three() -> ScriptedCluster {
     let mut c = ScriptedCluster::new(3);

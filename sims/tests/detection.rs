@@ -7,10 +7,9 @@ use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, Step};
-use ringwright_stack::NodeId;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::ring::{self, FailureDetection, GatherReason};
-use ringwright_stack::{Event, ring::PhaseName};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::ring::{self, FailureDetection, GatherReason, PhaseName};
+use ringwright_totem::{Event, NodeId};
 
 /// Maximum detection time of a killed process: twice the hold time of an idle token, a JOIN, and a margin for forming the ring.
 const KILLED: Duration = Duration::from_millis(350);

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use ringwright_sims::ScriptedCluster;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::{Header, Join, Observations};
+use ringwright_totem::{Event, NodeId};
 
 use crate::large::{assert_together, idle, without};
 use crate::patience::{conf, settings};

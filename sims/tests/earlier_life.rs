@@ -1,8 +1,9 @@
 //! Messages from before a node's restart are ignored after it.
 
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Config, Input, Instant, Node, NodeId, Output, RingId, Stable};
+use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::{Commit, CommitEntry, Frame, Header, Join};
+use ringwright_totem::{Instant, NodeId, RingId, Stable};
 
 /// Returns a node that has filled in its entry in the commit token of a ring of two, and the token that it forwarded.
 fn committed() -> (Node, Commit) {

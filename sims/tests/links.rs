@@ -9,7 +9,7 @@ use std::time::Duration;
 use ringwright_sims::scenario::{Case, Run};
 use ringwright_sims::script::{ScriptCommand, text};
 use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use crate::patience::settings;
 use Implementation::{Corosync3_1_7 as COROSYNC, Ringwright as RINGWRIGHT};

@@ -12,7 +12,7 @@ use ringwright_sims::scenario::master1::{
 };
 use ringwright_sims::scenario::{Case, Options, Run};
 use ringwright_sims::{Implementation, Turmoil, World, check};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 const TOGETHER: &str = "1, 2 and 3 together (quorate)";
 const BLOCKED: &str = "1 alone (no quorum), 2 and 3 together (no quorum)";

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{ScriptedCluster, Settings, Step, Turmoil, World};
-use ringwright_stack::ring::{self, GatherReason, PhaseName};
-use ringwright_stack::{Event, Instant, NodeId};
+use ringwright_totem::ring::{self, GatherReason, PhaseName};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Event, Instant, NodeId};
 
 const TOKEN: Duration = Duration::from_millis(3650);
 const RETRANSMIT: Duration = Duration::from_millis(869);

@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{MessageId, ScriptedCluster, Settings, Step, World};
-use ringwright_stack::ring;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Event, NodeId, PAYLOAD_MAX};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Event, NodeId, PAYLOAD_MAX, ring};
 
 fn ring_of(nodes: u32) -> ScriptedCluster {
     let mut c = ScriptedCluster::new(nodes);

@@ -11,9 +11,9 @@ use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{
     Implementation, Record, RecordKind, Rng, ScriptedCluster, Settings, Setup, Step, World,
 };
-use ringwright_stack::ring::GatherReason::JoinInRecovery;
-use ringwright_stack::ring::{self, Cause, Mode, PhaseName};
-use ringwright_stack::{Event, Instant, NodeId};
+use ringwright_totem::ring::GatherReason::JoinInRecovery;
+use ringwright_totem::ring::{self, Cause, Mode, PhaseName};
+use ringwright_totem::{Event, Instant, NodeId};
 
 /// Returns corosync.conf for nodes 1 to `nodes`, with these lines in its section `totem`.
 pub(crate) fn conf(nodes: u32, totem: &str) -> String {

@@ -3,12 +3,12 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Change;
 use ringwright_sims::run::{self, run_until};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Digest, ScriptedCluster, Settings, Turmoil, World, check};
-use ringwright_stack::manager::Change;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 use tokio::time::{sleep, timeout};
 
 const GROUP: &str = "all";

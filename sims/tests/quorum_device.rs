@@ -10,7 +10,7 @@ use std::time::Duration;
 use ringwright_sims::check::one_side;
 use ringwright_sims::script::{QdeviceChange, ScriptCommand, Store};
 use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, World as _};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 /// Returns the settings of a cluster with these further lines in the sections `device` and `net`.
 fn settings(nodes: u32, algorithm: &str, [device, net]: [&str; 2], seed: u64) -> Settings {

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_sims::script::{ScriptCommand, Store};
-use ringwright_sims::{
-    Implementation, ScriptedCluster, Settings, Setup, Step, World, turmoil::Turmoil,
-};
-use ringwright_stack::{Event, NodeId, ring};
+use ringwright_sims::turmoil::Turmoil;
+use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step, World};
+use ringwright_totem::{Event, NodeId, ring};
 
 /// Longer than any ring takes to form.
 const QUIET: Duration = Duration::from_secs(30);

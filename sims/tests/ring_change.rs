@@ -12,8 +12,8 @@ use std::time::Duration;
 use ringwright_sims::host::PacketInFlight;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{RecordKind, Settings, Step, World, check, panic_text, run};
-use ringwright_stack::{Event, Instant, NodeId, RingId};
 use ringwright_totem::wire::{Frame, Header, MergeDetect};
+use ringwright_totem::{Event, Instant, NodeId, RingId};
 
 /// A late datagram arrives after a fast ring has given up on its sender.
 const LATE: Duration = Duration::from_millis(400);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use ringwright_sims::script::{End, Link, Store};
 use ringwright_sims::{Rng, ScriptedCluster};
-use ringwright_stack::{Event, NodeId, ring};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Event, NodeId, ring};
 
 use crate::large::{assert_together, find_split, idle, without};
 use crate::patience::{conf, settings};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{Rng, ScriptedCluster, Settings};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::patience::{conf, settings};
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand};
 use ringwright_sims::{Rng, ScriptedCluster};
-use ringwright_stack::{Event, NodeId, ring};
+use ringwright_totem::{Event, NodeId, ring};
 
 use crate::large::{assert_together, idle, without};
 use crate::patience::{conf, settings};

@@ -11,9 +11,9 @@ use std::time::Duration;
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::{Store, text};
 use ringwright_sims::{RecordKind, Rng, ScriptedCluster, Settings, Step, World, check, run};
-use ringwright_stack::ring::{self, RING_SEQ_MAX};
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::ring::{self, RING_SEQ_MAX};
 use ringwright_totem::wire::{Frame, Header, Join};
+use ringwright_totem::{Event, NodeId};
 
 /// Shows that an origin really takes each counter in the token through 0.
 #[test]

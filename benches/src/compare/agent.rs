@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 
 use clap::Args;
 use ringwright_conf::term::{Failure, Outcome};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, sleep_until};
 

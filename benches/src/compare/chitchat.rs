@@ -20,7 +20,7 @@ use chitchat::{
     ProtocolVersion, spawn_chitchat,
 };
 use ringwright_sims::convergence::Waits;
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;

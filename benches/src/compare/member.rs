@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 /// The UDP port of all nodes.
 pub(super) const PORT: u16 = 7946;

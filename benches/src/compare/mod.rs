@@ -32,7 +32,7 @@ use plan::{Job, PlanOptions, Results, Study};
 
 pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
-pub use ringwright_stack::NodeId;
+pub use ringwright_totem::NodeId;
 
 /// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
 ///

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Driver, Measurement, TotemCluster, Trial, Waits, default_conf};
-use ringwright_stack::ring::timing::Timing;
+use ringwright_totem::ring::timing::Timing;
 
 use super::member::{Member, NewMember, StartParameters};
 use super::simulated::Simulation;

@@ -20,8 +20,8 @@ use ringwright_conf::term::Failure;
 use ringwright_sims::Implementation;
 use ringwright_sims::convergence::{Change, Driver, Measurement, Report};
 use ringwright_sims::script::ScriptCommand;
-use ringwright_stack::NodeId;
 use ringwright_testbed::{HUB, NamespaceHosts, is_installed};
+use ringwright_totem::NodeId;
 
 use super::agent::VIEW;
 use super::member::ip;

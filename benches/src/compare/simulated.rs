@@ -12,7 +12,7 @@ use ringwright_sims::host::{
     Arrival, Bound, Encryption, Network, PacketsInFlight, Processors, Socket,
 };
 use ringwright_sims::script::ScriptCommand;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use super::member::{Input, Member, NewMember, Outbox, PORT, StartParameters, ip};
 

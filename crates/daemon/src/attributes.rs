@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::{Change, ChangeError, PRIVATE};
 use ringwright_runtime::{NodeHandle, RequestError};
-use ringwright_stack::manager::{Change, ChangeError, PRIVATE};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 use tracing::warn;

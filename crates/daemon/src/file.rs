@@ -8,9 +8,10 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::{Config, Diagnostic, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
+use ringwright_node::unstable::{Cmap, Node as Core, NodeEntry};
 use ringwright_runtime::from_conf::{self, ConfError, Settings};
 use ringwright_runtime::{LinkStatus, Network, NodeHandle, RequestError, private_files};
-use ringwright_stack::{Cmap, Node as Core, NodeEntry, NodeId};
+use ringwright_totem::NodeId;
 use tracing::{error, info};
 
 use super::answers::links;
@@ -321,7 +322,10 @@ async fn runs_ringwright(handle: &NodeHandle) -> bool {
 
 /// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them on its own, it would split off. It might
 /// then be quorate alone, start their resources, and have them fenced.
-async fn missing_members(handle: &NodeHandle, new: &ringwright_stack::Config) -> Vec<String> {
+async fn missing_members(
+    handle: &NodeHandle,
+    new: &ringwright_node::unstable::Config,
+) -> Vec<String> {
     let listed: Vec<_> = new.nodes().iter().map(|entry| entry.id).collect();
     let missing = move |node: &Core| {
         let members = node.engine().ring().members().iter();
@@ -337,7 +341,10 @@ async fn missing_members(handle: &NodeHandle, new: &ringwright_stack::Config) ->
 }
 
 /// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that address may move to another machine.
-async fn check_floating(handle: &NodeHandle, new: &ringwright_stack::Config) -> Result<(), String> {
+async fn check_floating(
+    handle: &NodeHandle,
+    new: &ringwright_node::unstable::Config,
+) -> Result<(), String> {
     let new = new.clone();
     let taken = move |node: &Core| node.manager().map(|manager| manager.conflicts(&new));
     // Before the node has started, it knows no resources.

@@ -6,7 +6,7 @@ use std::io;
 use bytes::Bytes;
 use ringwright_runtime::control::{Client, error};
 use ringwright_runtime::{GroupSender, GroupSession, NodeHandle, SessionEnded};
-use ringwright_stack::{GroupName, group};
+use ringwright_totem::{GroupName, group};
 use tokio::sync::mpsc;
 
 use crate::answers::ring::group_event;

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::rc::Rc;
 
-use ringwright_stack::{Cmap, CmapValue};
+use ringwright_node::unstable::Cmap;
+use ringwright_totem::cmap::Value as CmapValue;
 
 use crate::libqb::Service;
 use crate::peer;

@@ -39,11 +39,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ringwright_conf::Config;
 use ringwright_conf::term::{Failure, Outcome};
+use ringwright_node::unstable::manager;
 use ringwright_runtime::journal::Journal;
 use ringwright_runtime::linux::address::{self, Expiry};
 use ringwright_runtime::linux::{Interfaces, Privileges};
 use ringwright_runtime::{Driver, Ended, FileStore, StartError};
-use ringwright_stack::{ConfigError, manager};
+use ringwright_totem::ConfigError;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{Notify, watch};
@@ -326,10 +327,10 @@ fn probe_lease_expiry() -> Expiry {
 
 /// Adds the settings of the resource manager.
 fn with_resources(
-    node: ringwright_stack::Config,
+    node: ringwright_node::unstable::Config,
     expiry: Expiry,
     watchdog: Option<&Watchdog>,
-) -> ringwright_stack::Config {
+) -> ringwright_node::unstable::Config {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
     let settings = manager::Settings::default()
         .with_unix_at_zero(since_1970.map_or(0, |time| time.as_secs()))

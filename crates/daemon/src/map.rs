@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::Bound;
 
-use ringwright_stack::{Cmap, CmapValue};
+use ringwright_node::unstable::Cmap;
+use ringwright_totem::cmap::Value as CmapValue;
 
 use crate::libqb::message::cmap::change;
 

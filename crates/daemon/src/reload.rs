@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringwright_conf::Config;
+use ringwright_node::unstable::Node as Core;
 use ringwright_runtime::NodeHandle;
-use ringwright_stack::quorum::Options;
-use ringwright_stack::{CmapValue, Event, Node as Core, NodeId, QuorumCall};
+use ringwright_totem::cmap::Value as CmapValue;
+use ringwright_totem::quorum::Options;
+use ringwright_totem::{Event, NodeId, QuorumCall};
 use tokio::signal::unix::Signal;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;

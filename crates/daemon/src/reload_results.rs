@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use ringwright_node::unstable::Cmap;
+use ringwright_node::unstable::manager::Manager;
 use ringwright_runtime::{GroupSession, NodeHandle, RequestError};
-use ringwright_stack::manager::Manager;
-use ringwright_stack::{Cmap, NodeId, group};
+use ringwright_totem::{NodeId, group};
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use tracing::debug;
@@ -119,7 +120,9 @@ pub(crate) async fn collect<T>(
 }
 
 /// Returns the other members that run ringwright and are still in the nodelist, with their names.
-pub(crate) fn other_ringwright_members(node: &ringwright_stack::Node) -> BTreeMap<NodeId, String> {
+pub(crate) fn other_ringwright_members(
+    node: &ringwright_node::unstable::Node,
+) -> BTreeMap<NodeId, String> {
     let config = node.config();
     let members = node.manager().map_or(&[][..], Manager::members);
     let listed = config.nodes().iter();

@@ -9,10 +9,10 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::{self, ChangeError, Manager};
 use ringwright_runtime::control::{Client, error};
 use ringwright_runtime::{NodeHandle, RequestError};
-use ringwright_stack::manager::{self, ChangeError, Manager};
-use ringwright_stack::{GroupName, QuorumCall, Rejected};
+use ringwright_totem::{GroupName, QuorumCall, Rejected};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::{Notify, oneshot};
@@ -218,7 +218,7 @@ impl Daemon {
 
     /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in time.
     async fn has_ring_soon(&self) -> bool {
-        let in_ring = |node: &ringwright_stack::Node| node.engine().is_synchronised();
+        let in_ring = |node: &ringwright_node::unstable::Node| node.engine().is_synchronised();
         let outage = self
             .handle
             .query(|node| node.config().timing().patient().outage());
@@ -231,7 +231,10 @@ impl Daemon {
 
     /// Updates the configuration map with changes of the file and the node.
     pub(crate) async fn refresh_map(&self) {
-        let runtime = self.handle.query(ringwright_stack::Node::cmap).await;
+        let runtime = self
+            .handle
+            .query(ringwright_node::unstable::Node::cmap)
+            .await;
         let mut keys = runtime.unwrap_or_default();
         keys.extend(self.file.keys());
         self.map.borrow_mut().refresh(keys);
@@ -239,7 +242,10 @@ impl Daemon {
 
     /// Computes the statistics.
     pub(crate) async fn refresh_stats(&self) {
-        let runtime = self.handle.query(ringwright_stack::Node::cmap_stats).await;
+        let runtime = self
+            .handle
+            .query(ringwright_node::unstable::Node::cmap_stats)
+            .await;
         let mut keys = runtime.unwrap_or_default();
         let measured = self.handle.statistics().await.unwrap_or_default();
         stats::add(&mut keys, self.handle.me(), &measured);
@@ -378,7 +384,7 @@ impl Daemon {
 
     async fn status(&self, wait_members: Option<usize>) -> Answer<Status> {
         if let Some(wanted) = wait_members {
-            let holds = move |node: &ringwright_stack::Node| {
+            let holds = move |node: &ringwright_node::unstable::Node| {
                 node.engine().is_synchronised() && node.engine().ring().members().len() == wanted
             };
             if let Err(refused) = self.handle.until(holds).await {
@@ -422,7 +428,7 @@ impl Daemon {
 
     async fn resources(&self, wait_members: Option<usize>) -> Answer<Resources> {
         if let Some(wanted) = wait_members {
-            let holds = move |node: &ringwright_stack::Node| {
+            let holds = move |node: &ringwright_node::unstable::Node| {
                 node.manager().is_none_or(|manager| {
                     let idle = manager.is_settled() && manager.is_idle();
                     idle && (wanted == 0 || manager.members().len() == wanted)
@@ -442,7 +448,7 @@ impl Daemon {
     /// Queries the resource manager.
     async fn query_manager<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&ringwright_stack::Node, &Manager) -> T + Send + 'static,
+        ask: impl FnOnce(&ringwright_node::unstable::Node, &Manager) -> T + Send + 'static,
     ) -> Answer<T> {
         let asked = self
             .handle

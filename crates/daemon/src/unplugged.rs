@@ -5,10 +5,10 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::Operation;
+use ringwright_node::unstable::manager::{Change, Manager, UNPLUGGED};
 use ringwright_runtime::NodeHandle;
 use ringwright_runtime::linux::Interfaces;
-use ringwright_stack::manager::{Change, Manager, UNPLUGGED};
-use ringwright_stack::resource::Operation;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
@@ -119,10 +119,11 @@ mod tests {
     use std::io;
 
     use bytes::Bytes;
+    use ringwright_node::unstable::manager::Settings;
+    use ringwright_node::unstable::{Config, NodeEntry};
     use ringwright_runtime::linux::{Carrier, Link};
     use ringwright_runtime::{Batch, Driver, MemoryStore, NoExecutor, Socket, Transport};
-    use ringwright_stack::manager::Settings;
-    use ringwright_stack::{Config, LinkHint, NodeEntry, Target};
+    use ringwright_totem::{LinkHint, Target};
 
     use super::*;
 
@@ -168,7 +169,7 @@ mod tests {
         let config = Config::new(1, [entry]).with_resources(Some(Settings::default()));
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
         let node = Driver::start_with(config, 1, Nowhere, store, address, NoExecutor).unwrap();
-        node.until(ringwright_stack::Node::is_quorate)
+        node.until(ringwright_node::unstable::Node::is_quorate)
             .await
             .unwrap();
         node.set_conservative_timeouts(is_patient).await.unwrap();

@@ -11,7 +11,7 @@
 //!                                          reports ◄── local ◄─ executor
 //! ```
 //!
-//! [`Manager`] has no clock, socket or thread. The crate `ringwright-stack` feeds it what the ring delivers, and forwards its [`Output`]s
+//! [`Manager`] has no clock, socket or thread. The crate `ringwright-node` feeds it what the ring delivers, and forwards its [`Output`]s
 //! to the *executor*, which is the code that runs agents and changes the host's addresses.
 //!
 //! The folders follow the diagram. `shared` is the replicated state, and `sync` brings all members to the same state after a membership

@@ -6,10 +6,10 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use ringwright_knet::{Credentials, Key, Suite};
-use ringwright_stack::ring::timing::TimingKeys;
+use ringwright_totem::ring::timing::TimingKeys;
 
 use crate::Quorum;
+use crate::knet::{Credentials, Key, Suite};
 
 /// The description of a cluster, for one of its nodes. Apart from that node's id, it must be the same on all nodes.
 /// [`Node::new`](crate::Node::new) checks it.
@@ -112,7 +112,7 @@ impl Config {
     /// the loop may stall for longer. A ring with a `two_node` rule, a resource that isn't leased, or a corosync node always waits as
     /// corosync does, with a default of 3 s.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        self.timing.token = Some(ringwright_stack::api::token_millis(timeout));
+        self.timing.token = Some(token_millis(timeout));
         self
     }
 
@@ -179,4 +179,11 @@ impl Config {
         }
         Ok(ids)
     }
+}
+
+/// Converts a program's token timeout to corosync's `token`, in milliseconds.
+#[must_use]
+pub fn token_millis(timeout: Duration) -> u32 {
+    // Zero would stand for the default, instead of being refused as too short.
+    u32::try_from(timeout.as_millis().max(1)).unwrap_or(u32::MAX)
 }

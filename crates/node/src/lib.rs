@@ -24,32 +24,27 @@
 #![warn(clippy::missing_errors_doc)]
 
 extern crate alloc;
+#[cfg(test)]
+extern crate std;
 
 mod config;
+mod coordination;
+pub mod group;
 mod io;
+mod knet;
 mod links;
 mod node;
+mod quorum;
 #[cfg(feature = "resources")]
 mod resources;
+mod stack;
 mod stored;
+#[doc(hidden)]
+pub mod unstable;
 
 pub use config::{Config, StartError};
 pub use io::{Event, Input, InputError, Members, Outcome, Output, Task, TaskId};
 pub use node::Node;
+pub use quorum::Quorum;
 #[cfg(feature = "resources")]
 pub use resources::{Constraint, Explanation, INFINITY, Placement, Resource};
-#[doc(inline)]
-pub use ringwright_stack::api::quorum::Quorum;
-
-/// The events of the [process group](Config::group).
-pub mod group {
-    #[doc(inline)]
-    pub use ringwright_stack::api::group::{Event, Process};
-}
-
-/// The parts that the crate `ringwright` shares with this crate. Any release may change them.
-#[cfg(feature = "resources")]
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
-}

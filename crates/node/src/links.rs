@@ -4,11 +4,11 @@ use alloc::collections::VecDeque;
 use alloc::format;
 use core::time::Duration;
 
-use ringwright_knet::{self as knet, DropReason, Knet, Slots};
-use ringwright_stack::coordination::Topic;
-use ringwright_stack::{self as stack, Instant, LinkHint, NodeId, Target};
+use ringwright_totem::{Instant, LinkHint, NodeId, Target};
 
-use crate::{Config, Event, Output, StartError};
+use crate::coordination::Topic;
+use crate::knet::{self, DropReason, Knet, Slots};
+use crate::{Config, Event, Output, StartError, stack};
 
 /// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't forbid fragmentation, so the node can't
 /// search for the path's MTU.

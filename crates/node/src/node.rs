@@ -8,15 +8,15 @@ use alloc::string::ToString;
 use core::time::Duration;
 
 use bytes::Bytes;
-use ringwright_knet as knet;
-use ringwright_stack::api::{group, quorum};
-use ringwright_stack::ring::timing::Timing;
-use ringwright_stack::{self as stack, GroupName, Instant, Rejected, Stable};
+use ringwright_totem::ring::timing::Timing;
+use ringwright_totem::{GroupName, Instant, Rejected, Stable};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::links::Links;
 use crate::stored::StoredState;
-use crate::{Config, Event, Input, InputError, Members, Output, StartError};
+use crate::{
+    Config, Event, Input, InputError, Members, Output, StartError, group, knet, quorum, stack,
+};
 
 /// The process id of a node's member of the process group.
 const PID: u32 = 1;
@@ -299,8 +299,8 @@ impl Node {
                 self.links.ping(self.now, node);
             }
             stack::Output::Group(event) => {
-                let (stack::group::Event::Message { group: name, .. }
-                | stack::group::Event::Membership { group: name, .. }) = &event;
+                let (ringwright_totem::group::Event::Message { group: name, .. }
+                | ringwright_totem::group::Event::Membership { group: name, .. }) = &event;
                 if self.group.as_ref() == Some(name) {
                     let (first, second) = group::events(event);
                     for event in [first].into_iter().chain(second) {
@@ -324,9 +324,9 @@ impl Node {
         }
     }
 
-    fn on_event(&mut self, event: &stack::Event) {
+    fn on_event(&mut self, event: &ringwright_totem::Event) {
         match event {
-            stack::Event::Quorum {
+            ringwright_totem::Event::Quorum {
                 quorate, members, ..
             } => {
                 let members = Members {
@@ -339,9 +339,9 @@ impl Node {
                 }
             }
             // These events are routine steps towards a new ring.
-            stack::Event::Transitional(_)
-            | stack::Event::Synchronised(_)
-            | stack::Event::ConfigVersion { .. } => {}
+            ringwright_totem::Event::Transitional(_)
+            | ringwright_totem::Event::Synchronised(_)
+            | ringwright_totem::Event::ConfigVersion { .. } => {}
             _ => self.report(Event::Log(event.to_string())),
         }
     }

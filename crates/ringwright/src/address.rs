@@ -4,7 +4,7 @@
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use ringwright_knet::PORT;
+use ringwright_node::unstable::knet::PORT;
 use ringwright_runtime::host;
 use ringwright_runtime::platform::unbound;
 

@@ -9,18 +9,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_knet::NODES_MAX;
 use ringwright_map::VecMap;
+use ringwright_node::Quorum;
+use ringwright_node::unstable::knet::NODES_MAX;
+use ringwright_node::unstable::{Config, quorum};
 use ringwright_replica::cluster::Profile;
 use ringwright_runtime::{
     BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, Store, host,
     observer,
 };
-use ringwright_stack::api::quorum::{self, Quorum};
-use ringwright_stack::quorum::Options;
-use ringwright_stack::ring::FailureDetection;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Config, NodeId};
+use ringwright_totem::NodeId;
+use ringwright_totem::quorum::Options;
+use ringwright_totem::ring::FailureDetection;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
@@ -337,7 +338,7 @@ impl Builder {
     /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
     /// excludes a silent node. Leases last for both times together.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
-        self.timing.token = Some(ringwright_stack::api::token_millis(timeout));
+        self.timing.token = Some(ringwright_node::unstable::token_millis(timeout));
         self
     }
 

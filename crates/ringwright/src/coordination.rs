@@ -8,13 +8,13 @@ use std::ops::ControlFlow::{self, Break};
 use std::task::{Context, Poll};
 
 use ringwright_map::VecMap;
-use ringwright_replica::format::FORMAT;
-use ringwright_runtime::host;
-use ringwright_runtime::{BoxFuture, CoordinationRunner};
-use ringwright_stack::coordination::{
+use ringwright_node::unstable::Node;
+use ringwright_node::unstable::coordination::{
     ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput, Start,
 };
-use ringwright_stack::{Node, Rejected};
+use ringwright_replica::format::FORMAT;
+use ringwright_runtime::{BoxFuture, CoordinationRunner, host};
+use ringwright_totem::Rejected;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::warn;

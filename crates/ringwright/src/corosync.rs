@@ -18,7 +18,7 @@ use std::path::Path;
 
 use ringwright_runtime::from_conf::{self, Settings};
 use ringwright_runtime::{Driver, FileStore, Network, Reader, host};
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
 

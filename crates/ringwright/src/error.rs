@@ -2,11 +2,10 @@
 //! or a replica has ended, and whether a failed call had any effect.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::io;
+use std::{fmt, io};
 
+use ringwright_node::unstable::coordination;
 use ringwright_replica::{CommandExcerpt, NotReady, Status, Stop, UnavailabilityReason};
-use ringwright_stack::coordination;
 
 /// Whether a call that has failed has changed anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

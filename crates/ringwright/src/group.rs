@@ -1,10 +1,10 @@
 //! Process groups (corosync's CPG): messages that all members receive in the same order. [`Node::builder`] has an example.
 
 use bytes::Bytes;
-use ringwright_runtime::{GroupSender, GroupSession, SendError, SessionEnded};
-use ringwright_stack::api::group;
+use ringwright_node::group;
 #[doc(inline)]
-pub use ringwright_stack::api::group::{Event, Process};
+pub use ringwright_node::group::{Event, Process};
+use ringwright_runtime::{GroupSender, GroupSession, SendError, SessionEnded};
 
 use crate::{ClusterError, Ended, Node};
 

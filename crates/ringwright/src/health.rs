@@ -3,7 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_stack::coordination::{ClusterInput, View};
+use ringwright_node::unstable::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
 use crate::replica::{NotReady, Remote, UnavailabilityReason, metrics};

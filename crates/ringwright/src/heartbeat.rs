@@ -6,8 +6,8 @@
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use ringwright_node::unstable::coordination::{ClusterInput, HEARTBEATS};
 use ringwright_runtime::host;
-use ringwright_stack::coordination::{ClusterInput, HEARTBEATS};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 

@@ -112,11 +112,12 @@ pub use replica::{Replica, State};
 use resource::{
     Declared as DeclaredResources, Handle as ResourceHandle, Prepared as PreparedResources,
 };
-#[doc(inline)]
-pub use ringwright_stack::api::quorum::Quorum;
-#[doc(inline)]
-pub use ringwright_stack::ring::FailureDetection;
 pub use secret::key_file;
+
+#[doc(inline)]
+pub use ringwright_node::Quorum;
+#[doc(inline)]
+pub use ringwright_totem::ring::FailureDetection;
 
 /// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
 ///

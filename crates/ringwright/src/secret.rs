@@ -1,12 +1,11 @@
 //! The secret that a [`Builder`](crate::Builder) is given: how the links' key is derived from it, and [`key_file`], which keeps it in a
 //! file.
 
-use std::fmt;
-use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
+use std::{fmt, fs};
 
-use ringwright_knet::{Cipher, Credentials, Hash, Key, Suite};
+use ringwright_node::unstable::knet::{Cipher, Credentials, Hash, Key, Suite};
 use ringwright_runtime::private_files::with_path;
 use ringwright_runtime::{host, platform};
 use zeroize::Zeroizing;

@@ -3,7 +3,7 @@
 use ringwright_conf::Config;
 use ringwright_runtime::Network;
 use ringwright_runtime::from_conf::{ConfError, Settings, resolve, settings, unsupported};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 const NODES: &str = "nodelist {
   node {

@@ -4,13 +4,15 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use crate::common::{TIME_LIMIT, group, in_ring_of, lacks_addresses, loopback, members, messages};
-use ringwright_knet::{Config as Links, Credentials, Key, Suite};
+use ringwright_node::unstable::Config;
+use ringwright_node::unstable::knet::{Config as Links, Credentials, Key, Suite};
 use ringwright_runtime::{Driver, Knet, MemoryStore, NodeHandle};
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Config, NodeId};
+use ringwright_totem::NodeId;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use tokio::sync::watch;
 use tokio::time::timeout;
+
+use crate::common::{TIME_LIMIT, group, in_ring_of, lacks_addresses, loopback, members, messages};
 
 /// The address of a node on a link, which no other test or concurrent run uses.
 fn address(test: u8, node: u8, link: u8) -> SocketAddr {

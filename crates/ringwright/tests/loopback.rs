@@ -8,25 +8,24 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Waker};
 use std::time::{Duration, Instant};
 
-use crate::common::{
-    Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, lacks_addresses,
-    lacks_error_reports, lacks_multicast, members, messages,
-};
 use bytes::Bytes;
+use ringwright_node::unstable::{Config, Node as Core, NodeEntry};
 use ringwright_runtime::{
     Batch, Counters, Driver, Ended, MemoryStore, NodeEvent, NodeHandle, RequestError, SendError,
     SessionEnded, Socket, Transport,
 };
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{
-    Config, LinkHint, Node as Core, NodeEntry, NodeId, PAYLOAD_MAX, QuorumCall, Rejected, Target,
-    group,
-};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{LinkHint, NodeId, PAYLOAD_MAX, QuorumCall, Rejected, Target, group};
 use tokio::net::UdpSocket;
 use tokio::sync::{Notify, watch};
 use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
 use tokio::time::timeout;
+
+use crate::common::{
+    Disk, Flaky, LoopbackCluster, ReceiveBlocker, TIME_LIMIT, group, in_ring_of, lacks_addresses,
+    lacks_error_reports, lacks_multicast, members, messages,
+};
 
 /// Runs a test with a time limit.
 async fn with_time_limit(test: impl Future<Output = ()>) {

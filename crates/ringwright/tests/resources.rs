@@ -3,13 +3,16 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal,
+};
+use ringwright_node::unstable::manager::{Change, ChangeError, Event, Settings};
 use ringwright_runtime::{Driver, Executor, MemoryStore, NodeHandle, RequestError, Store};
-use ringwright_stack::manager::{Change, ChangeError, Event, Settings};
-use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
+
+use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
 
 /// The resources held on each node, and until when: simulates kernels that outlive the processes.
 #[derive(Clone, Default)]
@@ -105,7 +108,7 @@ fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> NodeH
 }
 
 async fn agree(node: &NodeHandle, members: usize) {
-    let agreed = move |node: &ringwright_stack::Node| {
+    let agreed = move |node: &ringwright_node::unstable::Node| {
         let manager = node.manager().unwrap();
         manager.is_quorate() && manager.is_idle() && manager.members().len() == members
     };
@@ -114,7 +117,7 @@ async fn agree(node: &NodeHandle, members: usize) {
 
 /// Waits until the resource has been started on a node.
 async fn started(node: &NodeHandle, at: u32) {
-    let runs = move |node: &ringwright_stack::Node| {
+    let runs = move |node: &ringwright_node::unstable::Node| {
         let nodes = &node.manager().unwrap().shared().nodes;
         let status = nodes.iter().find(|(id, _)| id.0 == at);
         status.is_some_and(|(_, status)| status.possibly_held().any(|held| held == "ip"))
@@ -199,7 +202,7 @@ async fn a_hanging_start_fails_over() {
             }
         }
         started(&nodes[1], 2).await;
-        let failed = |node: &ringwright_stack::Node| {
+        let failed = |node: &ringwright_node::unstable::Node| {
             let shared = node.manager().unwrap().shared();
             let one = shared.nodes.values().next().unwrap();
             one.attributes.get("fail-count-ip#start_0").cloned()
@@ -233,8 +236,9 @@ async fn a_change_needs_a_quorum() {
         let two = start(&cluster, agent(2));
         agree(&two, 2).await;
         let version = two.change(configuration("20s")).await.unwrap();
-        let stored =
-            |node: &ringwright_stack::Node| node.manager().unwrap().shared().config.version();
+        let stored = |node: &ringwright_node::unstable::Node| {
+            node.manager().unwrap().shared().config.version()
+        };
         assert!(one.query(stored).await.unwrap() >= version);
     };
     timeout(TIME_LIMIT, test)

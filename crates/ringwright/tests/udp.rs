@@ -3,14 +3,15 @@
 use std::future::ready;
 use std::net::SocketAddr;
 
+use bytes::Bytes;
+use ringwright_runtime::{Batch, Socket, Transport, UdpSocket};
+use ringwright_totem::{NodeId, Target};
+use socket2::{Domain, Type};
+use tokio::time::timeout;
+
 use crate::common::{
     LoopbackCluster, TIME_LIMIT, lacks_addresses, lacks_error_reports, lacks_multicast,
 };
-use bytes::Bytes;
-use ringwright_runtime::{Batch, Socket, Transport, UdpSocket};
-use ringwright_stack::{NodeId, Target};
-use socket2::{Domain, Type};
-use tokio::time::timeout;
 
 /// Receives until there are `count` datagrams.
 async fn received(socket: &mut UdpSocket, count: usize) -> Vec<Bytes> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 use tokio::time;
 
 use crate::{host, platform};

@@ -18,10 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::coordination::Topic;
-use ringwright_stack::{
-    Config, Input, Instant, LinkHint, Node as Core, Rejected, Stable, Target, manager,
-};
+use ringwright_node::unstable::coordination::Topic;
+use ringwright_node::unstable::{Config, Input, Node as Core, manager};
+use ringwright_totem::{Instant, LinkHint, Rejected, Stable, Target};
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time;

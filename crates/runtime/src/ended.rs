@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use ringwright_stack::{ConfigError, NodeId};
+use ringwright_totem::{ConfigError, NodeId};
 
 /// Why a node has stopped running.
 #[derive(Clone, Debug, thiserror::Error)]

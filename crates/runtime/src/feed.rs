@@ -6,8 +6,8 @@
 use std::fmt;
 
 #[cfg(feature = "resources")]
-use ringwright_stack::manager;
-use ringwright_stack::{Event, group};
+use ringwright_node::unstable::manager;
+use ringwright_totem::{Event, group};
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 

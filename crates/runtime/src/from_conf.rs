@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use ringwright_conf::settings::{UdpAddresses, udp_addresses};
 use ringwright_conf::{Config, InvalidConfig, Transport};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 use tokio::net::lookup_host;
 
 use crate::{MulticastGroup, Network, Udp};
@@ -21,7 +21,7 @@ pub use ringwright_conf::settings::{ConfError, links_of, node, unsupported};
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node's configuration.
-    pub node: ringwright_stack::Config,
+    pub node: ringwright_node::unstable::Config,
     /// The node's transport.
     pub transport: Network,
     /// The node's address on its first link.

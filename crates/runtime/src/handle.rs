@@ -6,13 +6,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use bytes::Bytes;
-use ringwright_stack::group::Process;
 #[cfg(feature = "resources")]
-use ringwright_stack::manager::ChangeError;
-use ringwright_stack::{
-    Config, Event, GroupName, Input, Instant, KillReason, Node as Core, NodeId, QuorumCall,
-    Rejected,
-};
+use ringwright_node::unstable::manager::ChangeError;
+use ringwright_node::unstable::{Config, Input, Node as Core};
+use ringwright_totem::group::Process;
+use ringwright_totem::{Event, GroupName, Instant, KillReason, NodeId, QuorumCall, Rejected};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::clock::Clock;
@@ -350,7 +348,7 @@ impl NodeHandle {
         self.call(Input::StopResources).await?;
         self.until(|node| {
             node.manager()
-                .is_none_or(ringwright_stack::manager::Manager::can_leave)
+                .is_none_or(ringwright_node::unstable::manager::Manager::can_leave)
         })
         .await
     }

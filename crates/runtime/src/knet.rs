@@ -1,6 +1,6 @@
 //! The transport `knet`: up to eight redundant, encrypted links to each other node, of which one working link is enough.
 //!
-//! The protocol itself is in the sans-IO crate `ringwright-knet`. This module gives it UDP sockets, and implements [`Transport`] for the
+//! The protocol itself is in the sans-IO crate `ringwright-node`. This module gives it UDP sockets, and implements [`Transport`] for the
 //! event loop.
 
 mod addresses;
@@ -14,16 +14,16 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use addresses::Addresses;
-use ringwright_knet as knet;
-use ringwright_knet::{Credentials, Rejected, Rekey, Slots};
-use ringwright_stack::{Config, Instant, NodeId};
+use ringwright_node::unstable::Config;
+use ringwright_node::unstable::knet::{self, Credentials, Rejected, Rekey, Slots};
+use ringwright_totem::{Instant, NodeId};
 use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tracing::info;
 
-pub use socket::KnetSocket;
-
 use crate::{Alarm, Transport};
+use addresses::Addresses;
+
+pub use socket::KnetSocket;
 
 /// A node's links to its peers, each with its own UDP socket and address.
 ///

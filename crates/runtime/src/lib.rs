@@ -1,6 +1,6 @@
 //! **Internal to ringwright: any release may change it.** Programs use the crate `ringwright`.
 //!
-//! Runs the sans-IO node of `ringwright-stack` on tokio, for the daemon and for the crate `ringwright`. [`Driver`] is the event loop, and
+//! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Driver`] is the event loop, and
 //! [`NodeHandle`] talks to it.
 //!
 //! - [`Transport`] and [`Socket`] send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, and [`Knet`] its `knet`.
@@ -68,7 +68,7 @@ pub use optional::CoordinationRunner;
 pub use platform::Alarm;
 #[cfg(feature = "resources")]
 pub use resources::{Executor, NoExecutor, ProgramResources};
-pub use ringwright_knet::{LinkStats, LinkStatus};
+pub use ringwright_node::unstable::knet::{LinkStats, LinkStatus};
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};
 pub use socket::{BATCH_MAX, Batch, Counters, DATAGRAM_MAX, Socket, Transport};

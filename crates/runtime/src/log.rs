@@ -9,9 +9,9 @@ mod resources;
 
 use std::fmt::Display;
 
-use ringwright_stack::group::PartialKind;
-use ringwright_stack::ring::Configuration;
-use ringwright_stack::{Event, ring};
+use ringwright_totem::Event;
+use ringwright_totem::group::PartialKind;
+use ringwright_totem::ring::{self, Configuration};
 use tokio::time::Instant;
 use tracing::{Level, debug, error, info, warn};
 

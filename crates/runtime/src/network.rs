@@ -5,7 +5,8 @@ use std::io;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_stack::{Config, LinkHint, NodeId, Target};
+use ringwright_node::unstable::Config;
+use ringwright_totem::{LinkHint, NodeId, Target};
 use tokio::sync::watch;
 
 use crate::{

@@ -5,9 +5,8 @@
 
 use std::task::{Context, Poll};
 
-use ringwright_stack::{
-    Config, Input, Instant, Node, NodeEntry, Output, Rejected, Stable, coordination, manager,
-};
+use ringwright_node::unstable::{Config, Input, Node, NodeEntry, Output, coordination, manager};
+use ringwright_totem::{Instant, Rejected, Stable};
 
 use crate::clock::Clock;
 use crate::feed::Feed;

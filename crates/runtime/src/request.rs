@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ringwright_stack::group::Part;
 #[cfg(feature = "resources")]
-use ringwright_stack::manager::{Change, ChangeError, CibVersion};
-use ringwright_stack::{Config, Input, Node, NodeId, Rejected};
+use ringwright_node::unstable::manager::{Change, ChangeError, CibVersion};
+use ringwright_node::unstable::{Config, Input, Node};
+use ringwright_totem::group::Part;
+use ringwright_totem::{NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Mailbox, Member, SessionDropped};

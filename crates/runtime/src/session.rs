@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
-use ringwright_stack::group::{Event, Part, Process};
-use ringwright_stack::{GroupName, PAYLOAD_MAX};
+use ringwright_totem::group::{Event, Part, Process};
+use ringwright_totem::{GroupName, PAYLOAD_MAX};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::task::coop::consume_budget;
 

@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ringwright_map::VecMap;
-use ringwright_stack::group::{Event, Process, Reason};
-use ringwright_stack::{GroupName, NodeId};
+use ringwright_totem::group::{Event, Process, Reason};
+use ringwright_totem::{GroupName, NodeId};
 use tokio::sync::mpsc;
 use tracing::warn;
 

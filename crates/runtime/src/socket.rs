@@ -6,7 +6,8 @@ use std::collections::VecDeque;
 use std::io;
 
 use bytes::Bytes;
-use ringwright_stack::{Config, LinkHint, NodeId, Target};
+use ringwright_node::unstable::Config;
+use ringwright_totem::{LinkHint, NodeId, Target};
 
 use crate::{Alarm, KnetStatistics};
 

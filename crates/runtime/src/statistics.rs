@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_knet::{LinkStatus, Stats};
+use ringwright_node::unstable::knet::{LinkStatus, Stats};
 
 /// Measurements of a running node.
 #[derive(Clone, Debug, Default)]

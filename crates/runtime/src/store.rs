@@ -13,14 +13,14 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
-pub use file::FileStore;
-pub use memory::MemoryStore;
-use ringwright_stack::Stable;
 #[cfg(feature = "resources")]
-use ringwright_stack::manager::StoredCib;
+use ringwright_node::unstable::manager::StoredCib;
+use ringwright_totem::Stable;
 use tokio::sync::Mutex;
 
 use crate::BoxFuture;
+pub use file::FileStore;
+pub use memory::MemoryStore;
 
 /// First and last pause between attempts to store; the pause doubles each time.
 pub(crate) const STORE_PAUSES: (Duration, Duration) =

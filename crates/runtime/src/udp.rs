@@ -14,13 +14,14 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use echo::Echo;
-use multicast::Multicast;
-use ringwright_stack::{Config, LinkHint, NodeId, Target};
-pub use send_thread::SendThread;
-use unicast::Unicast;
+use ringwright_node::unstable::Config;
+use ringwright_totem::{LinkHint, NodeId, Target};
 
 use crate::{Alarm, Batch, Counters, Socket, Transport, host};
+use echo::Echo;
+use multicast::Multicast;
+pub use send_thread::SendThread;
+use unicast::Unicast;
 
 /// The transport `udpu` or `udp`: the addresses of all nodes, and the port.
 #[derive(Clone, Debug)]
@@ -73,7 +74,7 @@ impl Udp {
 
 impl Udp {
     /// Returns a node's address from its entry in a new configuration, or its current address if the entry has none.
-    fn address_of(&self, node: &ringwright_stack::NodeEntry) -> Option<IpAddr> {
+    fn address_of(&self, node: &ringwright_node::unstable::NodeEntry) -> Option<IpAddr> {
         let known = || {
             self.nodes
                 .iter()

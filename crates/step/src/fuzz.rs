@@ -9,15 +9,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::{
-    Config, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, RingId, Stable,
-};
+use ringwright_node::unstable::{Config, Input, Node, Output};
 use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
     Commit, CommitEntry, Extension, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
     Observations, RetransmitRequest, SenderLease, Token,
 };
+use ringwright_totem::{GroupName, Instant, LinkHint, NodeId, RingId, Stable};
 
 /// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
 ///

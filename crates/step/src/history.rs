@@ -9,9 +9,9 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::group::{self, Process, Reason};
-use ringwright_stack::manager;
-use ringwright_stack::{Event, GroupName, Instant, NodeId};
+use ringwright_node::unstable::manager;
+use ringwright_totem::group::{self, Process, Reason};
+use ringwright_totem::{Event, GroupName, Instant, NodeId};
 
 use crate::digest::Digest;
 use crate::host::{Exit, HeldResource};

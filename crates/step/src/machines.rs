@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ringwright_conf::{Config, parse};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::implementation::Implementation;
 use crate::setup::{Machine, Setup, SetupError};

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use ringwright_stack::Event;
+use ringwright_totem::Event;
 
 use crate::history::{AppliedCommand, History, Record, RecordKind};
 use crate::script::ScriptCommand;

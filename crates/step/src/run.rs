@@ -7,7 +7,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use ringwright_faults::panic_text;
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use crate::check::{self, Violation};
 use crate::digest::Digest;

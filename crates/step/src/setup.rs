@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use ringwright_conf::{Config, CorosyncVersion, IpVersion, Node, Parsed, Transport};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::implementation::Implementation;
 use crate::script::ScriptCommand;

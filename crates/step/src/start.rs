@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use ringwright_conf::settings::ConfError;
 use ringwright_conf::{Config, Knet, Transport};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::host::{Bound, Encryption, Exit, Interface, Socket};
 use crate::implementation::Implementation;
@@ -16,7 +16,7 @@ use crate::setup::{Machine, Setup};
 #[derive(Clone, Debug)]
 pub struct Boot {
     /// The configuration of the sans-IO node.
-    pub config: ringwright_stack::Config,
+    pub config: ringwright_node::unstable::Config,
     /// The sockets, bound to their addresses: one, or one for each link of knet.
     pub sockets: Vec<Socket>,
     /// The settings of knet, if the daemon uses it.
@@ -136,7 +136,7 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
     let implementation = machine.implementation;
     let keys = implementation.timing_keys(&config.totem.timing_keys);
     let nodes = config.nodes.len();
-    config.totem.timing = ringwright_stack::ring::timing::Timing::resolve(&keys, nodes).ok()?;
+    config.totem.timing = ringwright_totem::ring::timing::Timing::resolve(&keys, nodes).ok()?;
     if implementation != Implementation::Ringwright {
         config.totem.timing = config.totem.timing.as_corosync();
     }
@@ -183,7 +183,10 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
 }
 
 /// Returns the node and the only socket of a daemon without knet.
-fn without_knet(config: &Config, me: NodeId) -> Option<(ringwright_stack::Config, Vec<Socket>)> {
+fn without_knet(
+    config: &Config,
+    me: NodeId,
+) -> Option<(ringwright_node::unstable::Config, Vec<Socket>)> {
     let mut heard = config.clone();
     // corosync 2.x ignores the entries that it can't resolve.
     heard.nodes.retain(|node| node.address.is_some());

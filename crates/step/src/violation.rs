@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use crate::history::History;
 use crate::settings::Settings;

@@ -3,8 +3,9 @@
 //! Schedules, scenarios and checkers only use this interface, so they run unchanged on [`Step`](crate::Step) and on
 //! `ringwright_sims::Turmoil`.
 
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Instant, Node, NodeId, RingId};
+use ringwright_node::unstable::Node;
+use ringwright_totem::ring::PhaseName;
+use ringwright_totem::{Instant, NodeId, RingId};
 
 use crate::history::History;
 use crate::host::Losses;

@@ -1,6 +1,6 @@
 //! The typed values of corosync's configuration map (cmap), the key-value store that `corosync-cmapctl` shows.
 //!
-//! The map itself is in the crate `ringwright-stack`. The value type is here because the parser of corosync.conf and the client protocol
+//! The map itself is in the crate `ringwright-node`. The value type is here because the parser of corosync.conf and the client protocol
 //! need it too.
 
 use alloc::string::String;

@@ -80,6 +80,10 @@ pub use engine::{
 pub use id::{NodeId, RingId};
 pub use ring::LinkHint;
 pub use time::Instant;
+pub use wire::Arena;
+pub use wire::service::cfg::KillReason;
+pub use wire::service::cpg::GroupName;
+pub use wire::service::votequorum::DeviceName;
 
 /// Runs the examples of the README as tests.
 #[cfg(doctest)]

@@ -9,10 +9,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::GroupName;
-use ringwright_stack::coordination::registry::PeerChange;
-use ringwright_stack::coordination::{ClusterInput, Coordinator, Output, RingRequest};
+use ringwright_node::unstable::coordination::registry::PeerChange;
+use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, Output, RingRequest};
 use ringwright_step::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
+use ringwright_totem::GroupName;
 
 /// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);

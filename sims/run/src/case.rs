@@ -7,12 +7,12 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_conf::term::Failure;
-use ringwright_stack::{Instant, NodeId};
 use ringwright_step::scenario::master1::{MASTER1, remedies};
 use ringwright_step::scenario::{Case, Options, REPORT, REPORT_NAMES, Run, Scenario};
 use ringwright_step::schedule::Plan;
 use ringwright_step::script::{Script, ScriptCommand, text};
 use ringwright_step::{Implementation, Settings, Setup, Timeline, World, run};
+use ringwright_totem::{Instant, NodeId};
 
 use crate::UNUSABLE;
 use crate::name::{self, SubjectKind};

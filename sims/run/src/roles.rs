@@ -3,8 +3,8 @@
 //! The module `case` uses it for `ringwright sim run SCENARIO --conf FILE`.
 
 use ringwright_conf::term::{Failure, counted};
-use ringwright_stack::NodeId;
 use ringwright_step::script::{Script, ScriptCommand};
+use ringwright_totem::NodeId;
 
 /// The fewest nodes that a scenario can run on. With two nodes, no node has the role of node 3.
 const NODES_MIN: usize = 2;

@@ -4,14 +4,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, PoisonError};
 
-use ringwright_stack::manager::Settings as Resources;
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Instant, NodeId};
-use tokio::sync::mpsc;
-
-use super::report::Reporter;
-use super::software::{Request, StartParameters};
-use super::{Daemon, TICK, Turmoil, host_name};
+use ringwright_node::unstable::manager::Settings as Resources;
 use ringwright_step::history::RecordKind;
 use ringwright_step::host::{Bound, Encryption, Exit, Socket};
 use ringwright_step::implementation::{Implementation, InterfacePoll, PollOutcome};
@@ -19,7 +12,14 @@ use ringwright_step::script::Store;
 use ringwright_step::settings;
 use ringwright_step::start::{Boot, Start};
 use ringwright_step::world::{Status, World};
+use ringwright_totem::ring::PhaseName;
+use ringwright_totem::{Instant, NodeId};
 use ringwright_turmoil::Files;
+use tokio::sync::mpsc;
+
+use super::report::Reporter;
+use super::software::{Request, StartParameters};
+use super::{Daemon, TICK, Turmoil, host_name};
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 

@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{Action, Lease, Outcome, Renewal};
 use ringwright_runtime::Executor;
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{Action, Lease, Outcome, Renewal};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_step::host::Kernel;
+use ringwright_totem::{Instant, NodeId};
 use tokio::sync::oneshot;
 use tokio::time::{self, sleep};
 
 use super::report::{HostReport, Reporter};
-use ringwright_step::host::Kernel;
 
 /// The time that an agent takes.
 const AGENT_TIME: Duration = Duration::from_millis(10);

@@ -15,17 +15,9 @@ use std::net::IpAddr;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use ::turmoil::{Builder, Sim};
 use ringwright::Node;
 use ringwright_map::VecMap;
 use ringwright_runtime::NodeEvent;
-use ringwright_stack::ring::{self, GatherReason, PhaseName};
-use ringwright_stack::{Event, GroupName, Instant, NodeId, group};
-use ringwright_turmoil::Disk;
-use ringwright_turmoil::internal::System;
-use tokio::sync::{mpsc as orders, watch};
-
-use report::HostReport;
 use ringwright_step::Rng;
 use ringwright_step::history::{
     AppliedCommand, History, Incarnation, MessageId, RecordKind, SentMessage, payload,
@@ -37,7 +29,15 @@ use ringwright_step::settings::Settings;
 use ringwright_step::setup::Machine;
 use ringwright_step::start::Boot;
 use ringwright_step::world::{Status, Unsupported, World};
+use ringwright_totem::ring::{self, GatherReason, PhaseName};
+use ringwright_totem::{Event, GroupName, Instant, NodeId, group};
+use ringwright_turmoil::Disk;
+use ringwright_turmoil::internal::System;
+use tokio::sync::{mpsc as orders, watch};
+
+use report::HostReport;
 use software::{Application, Request, Slot};
+use turmoil::{Builder, Sim};
 
 /// The virtual time by which each step advances.
 const TICK: Duration = Duration::from_millis(1);

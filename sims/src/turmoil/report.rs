@@ -3,14 +3,13 @@
 
 use std::sync::mpsc;
 
+use ringwright_node::unstable::manager::RevocationNonce;
 use ringwright_runtime::NodeEvent;
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::{Instant, NodeId};
-use tokio::sync::oneshot;
-
 use ringwright_step::history::{Incarnation, MessageId};
 use ringwright_step::host::{Exit, Kernel};
 use ringwright_step::world::Status;
+use ringwright_totem::{Instant, NodeId};
+use tokio::sync::oneshot;
 
 /// A function that the engine runs on the machine's kernel, with the true time.
 pub(super) type Call = Box<dyn FnOnce(&mut Kernel, Instant) + Send>;

@@ -6,25 +6,26 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use ringwright_knet::{Credentials, Key, Suite};
 use ringwright_map::VecMap;
+use ringwright_node::unstable::Node as Core;
+use ringwright_node::unstable::knet::{Credentials, Key, Suite};
+use ringwright_node::unstable::manager::Change;
 use ringwright_runtime::host::in_process;
 use ringwright_runtime::{
     Driver, FileStore, GroupSession, Knet, Network, NodeHandle, Udp, from_conf,
 };
-use ringwright_stack::manager::Change;
-use ringwright_stack::{GroupName, Node as Core, NodeId};
-use tokio::sync::broadcast::error::RecvError;
-use tokio::sync::{mpsc, watch};
-
-use super::executor::KernelExecutor;
-use super::report::{HostReport, Reporter};
 use ringwright_step::history::MessageId;
 use ringwright_step::host::{Encryption, Exit};
 use ringwright_step::implementation::Implementation;
 use ringwright_step::start::Boot;
 use ringwright_step::world::Status;
+use ringwright_totem::{GroupName, NodeId};
 use ringwright_turmoil::internal::System;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::sync::{mpsc, watch};
+
+use super::executor::KernelExecutor;
+use super::report::{HostReport, Reporter};
 
 const STATE_DIRECTORY: &str = "/var/lib/corosync";
 

@@ -6,13 +6,13 @@ use std::net::SocketAddr;
 
 use bytes::Bytes;
 use ringwright_runtime::host::QUOTED_LEN;
-use ringwright_stack::{Instant, NodeId};
-
-use super::{Turmoil, host_name};
 use ringwright_step::history::RecordKind;
 use ringwright_step::host::{Arrival, Bound, FlightKind, PacketInFlight, Socket};
 use ringwright_step::world::World;
+use ringwright_totem::{Instant, NodeId};
 use ringwright_turmoil::internal::{Delivery, Outgoing};
+
+use super::{Turmoil, host_name};
 
 impl Turmoil {
     /// Sends what a machine has sent in the tick that began at `at`.

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ringwright::Builder;
 use ringwright::replica::{ApplyError, UnavailabilityReason};
+use ringwright_node::unstable::coordination::replica::format::backup::Manifest;
 use ringwright_runtime::host::Disk;
-use ringwright_stack::coordination::replica::format::backup::Manifest;
 
 use super::{HostReplica, Lab, List, builder, name};
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::{Change, ChangeError, CibVersion, Event, StoredCib};
 use ringwright_sims::Step;
 use ringwright_sims::script::Store;
-use ringwright_stack::manager::{Change, ChangeError, CibVersion, Event, StoredCib};
 
 use super::{ADDRESS, configuration, n, restart, settled, start, started};
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_node::unstable::Node;
+use ringwright_node::unstable::manager::{Change, ChangeError, Manager, StoredCib};
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::Node;
-use ringwright_stack::manager::{Change, ChangeError, Manager, StoredCib};
 
 use super::{ADDRESS, configuration, n, nodes, restart};
 

@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Change;
 use ringwright_sims::ScriptedCluster;
 use ringwright_sims::script::Link;
-use ringwright_stack::manager::Change;
 
 use super::is_down;
 use crate::patience::{conf, settings};

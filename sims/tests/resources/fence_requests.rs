@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::{Change, ChangeError, Presence};
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::manager::{Change, ChangeError, Presence};
 
 use super::fencing::{WEB, device, running};
 use super::{configuration, fencings, n, settled, start};

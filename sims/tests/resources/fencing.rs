@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{ExitCode, Operation};
+use ringwright_node::unstable::manager::{Change, Presence};
 use ringwright_sims::script::{Link, Store};
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::manager::{Change, Presence};
-use ringwright_stack::resource::{ExitCode, Operation};
 
 use super::{ADDRESS, actions, configuration, fencings, is_down, n, settled, start, started};
 

@@ -7,8 +7,8 @@ use ringwright_sims::check::failover::{self, Failover};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, ScriptCommand};
 use ringwright_sims::{Call, Rng, ScriptedCluster, World};
-use ringwright_stack::Instant;
-use ringwright_stack::ring::{Cause, Mode};
+use ringwright_totem::Instant;
+use ringwright_totem::ring::{Cause, Mode};
 
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration, is_down, n};

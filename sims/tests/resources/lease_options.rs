@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Change;
 use ringwright_sims::{Call, ScriptedCluster, Step};
-use ringwright_stack::manager::Change;
 
 use super::{ADDRESS, actions, configuration, is_down, settled, start};
 

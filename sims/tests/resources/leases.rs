@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::{Change, Event, wait_of};
 use ringwright_sims::script::Link;
 use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step};
-use ringwright_stack::Instant;
-use ringwright_stack::manager::{Change, Event, wait_of};
+use ringwright_totem::Instant;
 
 use super::{ADDRESS, configuration, n, settled, start, started};
 

@@ -19,12 +19,12 @@ mod running;
 mod totals;
 mod watchdog;
 
+use ringwright_node::unstable::manager::Change;
 use ringwright_sims::script::{ScriptCommand, Store};
 use ringwright_sims::{ScriptedCluster, Settings, Step};
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::Change;
-use ringwright_stack::ring::FailureDetection;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::NodeId;
+use ringwright_totem::ring::FailureDetection;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 
 fn n(id: u32) -> NodeId {
     NodeId(id)

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Change;
+use ringwright_node::unstable::manager::resource::{ExitCode, Operation};
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::manager::Change;
-use ringwright_stack::resource::{ExitCode, Operation};
 
 use super::{actions, configuration, settled};
 

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{ExitCode, Operation};
+use ringwright_node::unstable::manager::{Change, ChangeError, Event};
 use ringwright_sims::script::Store;
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::manager::{Change, ChangeError, Event};
-use ringwright_stack::resource::{ExitCode, Operation};
 
 use super::{ADDRESS, configuration, settled, start};
 

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Event;
 use ringwright_sims::narrate::{Detail, story};
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{ScriptedCluster, Settings, Step, World};
-use ringwright_stack::manager::Event;
-use ringwright_stack::ring::{Cause, Mode, PhaseName};
+use ringwright_totem::ring::{Cause, Mode, PhaseName};
 
 use super::{ADDRESS, actions, configuration, fencings, n, start};
 use crate::patience::{conf, settings};

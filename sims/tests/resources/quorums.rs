@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Change;
 use ringwright_sims::check::{SAFETY, Violation, one_holder};
 use ringwright_sims::script::{QdeviceChange, ScriptCommand};
 use ringwright_sims::{Rng, ScriptedCluster, Settings, World};
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::Change;
-use ringwright_stack::quorum::Votequorum;
+use ringwright_totem::NodeId;
+use ringwright_totem::quorum::Votequorum;
 
 use super::patience::{assert_held, run};
 use super::{ADDRESS, configuration, fencings, n, restart};

@@ -7,16 +7,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
+use ringwright_node::unstable::Node;
+use ringwright_node::unstable::manager::{Change, ChangeError, Manager};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, QdeviceChange};
 use ringwright_sims::{Call, Digest, Rng, ScriptedCluster, Settings, Step, World};
-use ringwright_stack::manager::{Change, ChangeError, Manager};
-use ringwright_stack::{Instant, Node};
+use ringwright_totem::Instant;
 
 use super::environment_faults::{EnvironmentFault, EnvironmentFaults};
-use super::quorums;
 use super::totals::{Totals, lapses, starts};
-use super::{ADDRESS, configuration, is_down, n, nodes, restart, settings, timing};
+use super::{ADDRESS, configuration, is_down, n, nodes, quorums, restart, settings, timing};
 
 /// Number of schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and `RINGWRIGHT_SEED` the first seed.
 const SCHEDULES: u64 = 40;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{ExitCode, Operation};
+use ringwright_node::unstable::manager::{Change, Event, StoredCib, UNPLUGGED};
 use ringwright_sims::{ScriptedCluster, Step};
-use ringwright_stack::manager::{Change, Event, StoredCib, UNPLUGGED};
-use ringwright_stack::resource::{ExitCode, Operation};
 
 use super::{ADDRESS, actions, configuration, is_down, n, settled, start};
 

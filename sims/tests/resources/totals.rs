@@ -3,8 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::Event;
 use ringwright_sims::{RecordKind, ScriptedCluster, World};
-use ringwright_stack::manager::Event;
 
 use super::actions;
 

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
+use ringwright_node::unstable::manager::{Change, Presence};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::Link;
 use ringwright_sims::{Rng, ScriptedCluster, Step};
-use ringwright_stack::manager::{Change, Presence};
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 
 use super::fencing::{WEB, device};
 use super::{configuration, is_down, n, nodes, restart, settings};

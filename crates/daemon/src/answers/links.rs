@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ringwright_conf::{Config, Node};
 use ringwright_runtime::LinkStatus;
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::control::report::{Link, Neighbour};
 

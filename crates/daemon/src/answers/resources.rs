@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use ringwright_node::unstable::manager::resource::Operation;
+use ringwright_node::unstable::manager::{self, Manager, PRIVATE, Presence};
+use ringwright_node::unstable::{Node, NodeEntry};
 use ringwright_scheduler::cib::primitive::base_id;
 use ringwright_scheduler::cib::value::is_true;
 use ringwright_scheduler::{Options, active};
-use ringwright_stack::manager::resource::Operation;
-use ringwright_stack::manager::{self, Manager, PRIVATE, Presence};
-use ringwright_stack::{GroupName, Instant, Node, NodeEntry, NodeId, quorum};
+use ringwright_totem::{GroupName, Instant, NodeId, quorum};
 
 use crate::control::report::Links;
 use crate::control::resources::{

@@ -1,8 +1,9 @@
 //! Builds the answers for `ringwright status`, `members` and `quorum`, and converts the events of process groups for `cpg watch`.
 
-use ringwright_stack::group::{self, Process, Reason};
-use ringwright_stack::quorum::{Info, info_flag};
-use ringwright_stack::{MemberState, Node, NodeId};
+use ringwright_node::unstable::{MemberState, Node};
+use ringwright_totem::NodeId;
+use ringwright_totem::group::{self, Process, Reason};
+use ringwright_totem::quorum::{Info, info_flag};
 
 use crate::control::report::{
     Change, Detection, Device, GroupEvent, Member, Payload, Quorum, Sender, Voter, Votes,

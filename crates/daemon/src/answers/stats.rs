@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use ringwright_node::unstable::Cmap;
 use ringwright_runtime::{KnetStatistics, LinkStats, Statistics, Times};
-use ringwright_stack::CmapValue::{U8, U32, U64};
-use ringwright_stack::{Cmap, CmapValue, NodeId};
+use ringwright_totem::NodeId;
+use ringwright_totem::cmap::Value::{self as CmapValue, U8, U32, U64};
 
 use super::links::micros;
 

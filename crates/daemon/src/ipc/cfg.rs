@@ -6,7 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::{CmapValue, KillReason, NodeId};
+use ringwright_totem::cmap::Value as CmapValue;
+use ringwright_totem::{KillReason, NodeId};
 use tracing::{info, warn};
 
 use super::hub::Hub;

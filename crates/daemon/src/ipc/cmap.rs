@@ -5,7 +5,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use ringwright_stack::{CmapValue, QuorumCall};
+use ringwright_totem::QuorumCall;
+use ringwright_totem::cmap::Value as CmapValue;
 use tracing::info;
 
 use super::handles::Handles;

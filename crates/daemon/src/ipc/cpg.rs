@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use ringwright_runtime::{GroupSession, RequestError};
-use ringwright_stack::group::{JoinError, PARTIAL_MAX, Part, PartialKind, Process as Member};
-use ringwright_stack::{GroupName, Rejected};
+use ringwright_totem::group::{JoinError, PARTIAL_MAX, Part, PartialKind, Process as Member};
+use ringwright_totem::{GroupName, Rejected};
 use tracing::{debug, warn};
 
 use super::groups::{Process, State};

@@ -7,7 +7,7 @@ use std::mem::{replace, take};
 use std::rc::Rc;
 
 use ringwright_runtime::NodeEvent;
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::yield_now;
 use tracing::error;
@@ -132,7 +132,7 @@ impl Hub {
     /// left and joined.
     fn synchronise(
         &self,
-        ring: ringwright_stack::RingId,
+        ring: ringwright_totem::RingId,
         members: Vec<NodeId>,
         together: &[NodeId],
     ) {

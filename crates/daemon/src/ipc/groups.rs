@@ -5,8 +5,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::{Rc, Weak};
 
-use ringwright_stack::GroupName;
-use ringwright_stack::group::{Event, Part, Process as Member, Reason};
+use ringwright_totem::GroupName;
+use ringwright_totem::group::{Event, Part, Process as Member, Reason};
 
 use super::outbox::Outbox;
 use super::view::View;

@@ -4,7 +4,7 @@
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use ringwright_stack::{NodeId, RingId};
+use ringwright_totem::{NodeId, RingId};
 use tokio::sync::{Notify, watch};
 
 use super::groups::Groups;

@@ -5,7 +5,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use bytes::Bytes;
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::hub::Hub;
 use super::outbox::Outbox;

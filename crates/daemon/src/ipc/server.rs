@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::CmapValue;
+use ringwright_totem::cmap::Value as CmapValue;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::sleep;

@@ -2,8 +2,9 @@
 
 use std::rc::Rc;
 
-use ringwright_stack::quorum::{NodeState, info_flag};
-use ringwright_stack::{Node, NodeId, RingId};
+use ringwright_node::unstable::Node;
+use ringwright_totem::quorum::{NodeState, info_flag};
+use ringwright_totem::{NodeId, RingId};
 
 /// The state that clients see. It only changes at the end of a synchronisation and when votes are counted, so clients never see a ring that
 /// is still forming.

@@ -6,8 +6,8 @@ use std::rc::Rc;
 
 use bytes::Bytes;
 use ringwright_runtime::{NodeHandle, RequestError};
-use ringwright_stack::quorum::CallError;
-use ringwright_stack::{DeviceCall, Event, QuorumCall, Rejected};
+use ringwright_totem::quorum::CallError;
+use ringwright_totem::{DeviceCall, Event, QuorumCall, Rejected};
 
 use super::hub::Hub;
 use super::outbox::Outbox;

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
-use ringwright_runtime::Executor;
-use ringwright_scheduler::cib::agent::MetaData;
-use ringwright_stack::resource::{
+use ringwright_node::unstable::manager::resource::{
     Action, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation, Outcome,
 };
+use ringwright_runtime::Executor;
+use ringwright_scheduler::cib::agent::MetaData;
 use tempfile::TempDir;
 
 use crate::support::{TIME_LIMIT, action, documented, inside};
@@ -137,7 +137,7 @@ async fn every_installed_agent_describes_itself() {
             if name.starts_with('.') {
                 continue; // shared by scripts
             }
-            let agent = ringwright_stack::resource::Agent::ocf(provider, &name);
+            let agent = ringwright_node::unstable::manager::resource::Agent::ocf(provider, &name);
             match executor().describe(&agent).await {
                 Ok(metadata) => {
                     read += 1;
@@ -153,7 +153,7 @@ async fn every_installed_agent_describes_itself() {
 
 #[tokio::test]
 async fn the_built_in_address_agent_describes_itself() {
-    let address = ringwright_stack::resource::Agent::ocf("heartbeat", "IPaddr2");
+    let address = ringwright_node::unstable::manager::resource::Agent::ocf("heartbeat", "IPaddr2");
     let ours = LinuxExecutor::default().describe(&address).await.unwrap();
     let parameters = action_parameters("ip=192.168.56.56 cidr_netmask=24");
     assert!(ours.invalid_parameters(&parameters).is_empty());
@@ -162,7 +162,7 @@ async fn the_built_in_address_agent_describes_itself() {
 #[tokio::test]
 #[ignore = "needs Debian's resource agents"]
 async fn the_built_in_address_agent_has_ipaddr2s_parameters() {
-    let address = ringwright_stack::resource::Agent::ocf("heartbeat", "IPaddr2");
+    let address = ringwright_node::unstable::manager::resource::Agent::ocf("heartbeat", "IPaddr2");
     let ours = LinuxExecutor::default().describe(&address).await.unwrap();
     let script = executor().describe(&address).await.unwrap();
     let names = |agent: &MetaData| {
@@ -302,7 +302,10 @@ async fn forks_and_long_output_do_not_block() {
     agents.ocf("yes | head -c 3000000; (sleep 600) & exit 0");
     let flood = agents.start().await;
     assert_eq!(flood.code, ExitCode::Ok);
-    assert_eq!(flood.output.len(), ringwright_stack::resource::OUTPUT_MAX);
+    assert_eq!(
+        flood.output.len(),
+        ringwright_node::unstable::manager::resource::OUTPUT_MAX
+    );
 }
 
 #[tokio::test]

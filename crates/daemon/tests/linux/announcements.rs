@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::bind;
+use ringwright_node::unstable::manager::resource::Lease;
 use ringwright_runtime::linux::address::{AddressLease, AddressSpec, Expiry, FrameSchedule};
-use ringwright_stack::resource::Lease;
 use socket2::{Domain, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use ringwright_daemon::linux::LinuxExecutor;
+use ringwright_node::unstable::manager::resource::Operation;
 use ringwright_runtime::Executor;
-use ringwright_stack::NodeId;
-use ringwright_stack::resource::Operation;
+use ringwright_totem::NodeId;
 use tokio::time::timeout;
 
 use crate::support::{PeerHost, TIME_LIMIT, action, inside, ip};

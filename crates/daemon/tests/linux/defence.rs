@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
+use ringwright_node::unstable::manager::resource::{Action, Lease, Operation, Renewal};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::Expiry;
-use ringwright_stack::NodeId;
-use ringwright_stack::resource::{Action, Lease, Operation, Renewal};
+use ringwright_totem::NodeId;
 use tokio::time::{Instant, interval};
 
 use crate::support::{Lan, PeerHost, TIME_LIMIT, action, entry, inside, ip};

@@ -11,11 +11,11 @@ use nix::ifaddrs::getifaddrs;
 use nix::sys::socket::bind;
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{Execution, ExitCode, Lease, Operation};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::Expiry;
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{Execution, ExitCode, Lease, Operation};
+use ringwright_totem::NodeId;
 use socket2::{Domain, Socket, Type};
 use tokio::time::{Instant, interval, timeout};
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{Lease, Renewal};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::{AddressLease, AddressSpec, Expiry};
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{Lease, Renewal};
 use tokio::time::Instant;
 
 use crate::support::{PeerHost, TIME_LIMIT, inside, ip};

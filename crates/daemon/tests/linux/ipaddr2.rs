@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
+use ringwright_node::unstable::manager::resource::{Operation, Outcome};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::Expiry;
-use ringwright_stack::resource::{Operation, Outcome};
 use serde_json::Value;
 
 use crate::support::{Lan, PeerHost, action, addresses, documented, inside, ip};

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use ringwright_node::unstable::manager::resource::{Lease, Renewal};
 use ringwright_runtime::linux::address::{AddressError, AddressLease, AddressSpec, Expiry};
 use ringwright_runtime::linux::{Privileges, follow};
-use ringwright_stack::resource::{Lease, Renewal};
 use tokio::time::{Instant, interval};
 
 use crate::support::{Lan, PeerHost, TIME_LIMIT, addresses, entry, inside, ip, until};

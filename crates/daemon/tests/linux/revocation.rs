@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_daemon::linux::{Addresses, LinuxExecutor};
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{Lease, Renewal};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::{AddressError, AddressLease, AddressSpec, Expiry};
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{Lease, Renewal};
+use ringwright_totem::NodeId;
 use tokio::time::{Instant, timeout};
 
 use crate::support::{Lan, PeerHost, TIME_LIMIT, entry, inside};

@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::Duration;
 
 use ringwright_daemon::linux::LinuxExecutor;
+use ringwright_node::unstable::manager::resource::Operation::{self, Monitor, Start, Stop};
 use ringwright_runtime::Executor;
-use ringwright_stack::resource::Operation::{self, Monitor, Start, Stop};
 use ringwright_testbed::alone::under_systemd;
 
 use crate::support::action;

@@ -9,8 +9,8 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::lint::ClusterConfigs;
-use ringwright_knet::Key;
-use ringwright_stack::NodeId;
+use ringwright_node::unstable::knet::Key;
+use ringwright_totem::NodeId;
 use ringwright_totem::wire::Frame;
 
 use super::fact::{CapturePoint, Fact, FactKind, Facts, Position, UnreadableReason};

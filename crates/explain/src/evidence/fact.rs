@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::net::IpAddr;
 
-use ringwright_stack::{NodeId, RingId};
+use ringwright_totem::{NodeId, RingId};
 
 use crate::trace::decode::{Datagram, Gap, Mac};
 

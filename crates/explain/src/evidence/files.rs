@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ringwright_conf::lint::{ClusterConfigs, lint};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::fact::{Fact, FactKind, Position};
 

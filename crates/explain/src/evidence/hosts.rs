@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 /// Returns the receivers that are hosts, but not known nodes.
 pub(crate) fn silent_receivers(

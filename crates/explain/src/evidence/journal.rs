@@ -7,9 +7,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use ringwright_conf::lint::ClusterConfigs;
+use ringwright_node::unstable::{Input, Output};
 use ringwright_runtime::journal::HostEvent;
-use ringwright_stack::{Event, Input, NodeId, Output, Target, ring};
 use ringwright_totem::wire::Frame;
+use ringwright_totem::{Event, NodeId, Target, ring};
 
 use super::fact::{CapturePoint, Fact, FactKind, Facts, Position};
 use super::rings::{Rings, Visibility};

@@ -5,7 +5,7 @@
 
 mod links;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::fact::{Fact, FactKind, Facts, ReturnState};
 use super::verdict::{Finding, Reason, Verdict};

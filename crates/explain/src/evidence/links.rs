@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use ringwright_knet::Suite;
-use ringwright_stack::NodeId;
+use ringwright_node::unstable::knet::Suite;
+use ringwright_totem::NodeId;
 
 use super::fact::{Fact, FactKind, Position, UnreadableReason};
 use crate::trace::decode::{Kind, PeerState, Pings, Signal};

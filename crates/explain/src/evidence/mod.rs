@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 
 use ringwright_conf::lint::ClusterConfigs;
 use ringwright_conf::term::Failure;
-use ringwright_knet::Key;
+use ringwright_node::unstable::knet::Key;
 
 use crate::cause::Cause;
 use fact::Facts;

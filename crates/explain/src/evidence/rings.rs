@@ -7,7 +7,7 @@ mod absence;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::{NodeId, RingId};
+use ringwright_totem::{NodeId, RingId};
 
 use super::fact::{Fact, FactKind, Position};
 use super::traffic::{RingDatagram, RingInfo};

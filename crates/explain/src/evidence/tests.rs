@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::fact::{CapturePoint, Fact, FactKind, Facts, Position, ReturnState, UnreadableReason};
 use super::judge::judge;

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use ringwright_stack::{NodeId, RingId};
 use ringwright_totem::wire::Frame;
+use ringwright_totem::{NodeId, RingId};
 
 use super::fact::Position;
 

@@ -20,7 +20,7 @@ use std::str::FromStr;
 
 use ringwright_conf::lint::{ClusterConfigs, Rule};
 use ringwright_conf::term::{CONFIG_REFUSED, Failure, Outcome};
-use ringwright_knet::Key;
+use ringwright_node::unstable::knet::Key;
 use ringwright_run::pages::html;
 use ringwright_runtime::journal;
 use ringwright_step::timeline::{Outcome as Views, View};

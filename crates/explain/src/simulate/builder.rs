@@ -5,11 +5,11 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use ringwright_stack::{Instant, NodeId};
 use ringwright_step::scenario::Case;
 use ringwright_step::script::text;
 use ringwright_step::setup::{Machine, Setup};
 use ringwright_step::{Rng, Settings};
+use ringwright_totem::{Instant, NodeId};
 
 use super::{Fault, Question};
 

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-use ringwright_stack::Instant;
 use ringwright_step::script::Script;
 use ringwright_step::setup::Setup;
+use ringwright_totem::Instant;
 
 use super::Fault;
 use super::effect::RunEffect;

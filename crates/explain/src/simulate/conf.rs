@@ -6,7 +6,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ringwright_conf::{Document, LineKind, parse};
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 /// Removes all lines that set `key` in a section `section`.
 pub(crate) fn without_key(text: &str, section: &str, key: &str) -> String {

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use ringwright_stack::Instant;
 use ringwright_step::scenario::Case;
 use ringwright_step::script::{Script, ScriptCommand};
 use ringwright_step::timeline::{Lane, Micros, Outcome, Span, State, Timeline};
+use ringwright_totem::Instant;
 use serde::Serialize;
 
 use super::Question;

@@ -7,12 +7,12 @@ use std::fmt;
 use std::time::Duration;
 
 use ringwright_conf::Config;
-use ringwright_stack::{Instant, NodeId};
 use ringwright_step::Implementation;
 use ringwright_step::scenario::Case;
 use ringwright_step::script::{Script, ScriptCommand, Store};
 use ringwright_step::setup::Machine;
 use ringwright_step::timeline::{State, Timeline};
+use ringwright_totem::{Instant, NodeId};
 use serde::Serialize;
 
 use super::builder::original_file;

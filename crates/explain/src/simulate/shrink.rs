@@ -6,9 +6,9 @@ use std::cell::RefCell;
 use std::mem::discriminant;
 use std::time::Duration;
 
-use ringwright_stack::Instant;
 use ringwright_step::scenario::Case;
 use ringwright_step::script::ScriptCommand;
+use ringwright_totem::Instant;
 
 use super::Question;
 use super::effect::last_command;

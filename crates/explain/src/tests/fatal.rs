@@ -64,7 +64,12 @@ fn every_fatal_message_of_our_daemon_is_the_cause() {
     // and all errors of the crates whose errors the daemon passes on.
     daemon.retain(|text| text.contains("Failure"));
     let mut messages = literals(&daemon, "");
-    for directory in ["runtime/src", "conf/src", "daemon/src/libqb", "core"] {
+    for directory in [
+        "runtime/src",
+        "conf/src",
+        "daemon/src/libqb",
+        "node/src/knet",
+    ] {
         messages.extend(literals(&sources(directory), r"#\[error\(\s*"));
     }
     messages.extend(literals(&sources("runtime/src/from_conf"), ""));

@@ -4,15 +4,14 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::unstable::manager::resource::{ExitCode, Operation, Outcome, Renewal};
+use ringwright_node::unstable::manager::{self, Change, Settings};
+use ringwright_node::unstable::{Config, Input, Node, Output};
 use ringwright_runtime::Counters;
 use ringwright_runtime::journal::{
     Checkpoint, Continuation, Digest, Head, HostEvent, PartWriter, Record, Start,
 };
-use ringwright_stack::manager::{self, Change, Settings};
-use ringwright_stack::resource::{ExitCode, Operation, Outcome, Renewal};
-use ringwright_stack::{
-    Config, GroupName, Input, Instant, Node, NodeId, Output, QuorumCall, Stable, Target,
-};
+use ringwright_totem::{GroupName, Instant, NodeId, QuorumCall, Stable, Target};
 
 /// The host's clock when a cluster starts, in nanoseconds since 1970.
 pub(crate) const WALL: u64 = 1_700_000_000_000_000_000;

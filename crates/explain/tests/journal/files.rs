@@ -6,10 +6,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use ringwright_explain::trace::journal::{Outcome, ReplayEvent, replay};
+use ringwright_node::unstable::coordination::{self, replica};
+use ringwright_node::unstable::{Node as Core, Output};
 use ringwright_runtime::journal::{JOURNAL_SIZE_MIN, Journal, parts};
 use ringwright_runtime::{Driver, Ended, MemoryStore, NoExecutor, NodeHandle};
-use ringwright_stack::coordination::{self, replica};
-use ringwright_stack::{Node as Core, Output};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -294,7 +294,7 @@ async fn a_failed_disk_only_ends_the_journal() {
 async fn messages_counted(session: &mut ringwright_runtime::GroupSession, count: usize) {
     let mut seen = 0;
     while seen < count {
-        if let ringwright_stack::group::Event::Message { .. } = session.recv().await.unwrap() {
+        if let ringwright_totem::group::Event::Message { .. } = session.recv().await.unwrap() {
             seen += 1;
         }
     }

@@ -6,12 +6,12 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use proptest::prelude::*;
 use ringwright_explain::trace::journal::PartReader;
+use ringwright_node::unstable::{Config, Input, NodeEntry};
 use ringwright_runtime::Counters;
 use ringwright_runtime::journal::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
-use ringwright_stack::quorum::{DeviceOptions, Options};
-use ringwright_stack::{
-    Config, DeviceCall, DeviceName, GroupName, Input, Instant, LinkHint, NodeEntry, NodeId,
-    QuorumCall, RingId, Stable,
+use ringwright_totem::quorum::{DeviceOptions, Options};
+use ringwright_totem::{
+    DeviceCall, DeviceName, GroupName, Instant, LinkHint, NodeId, QuorumCall, RingId, Stable,
 };
 
 use crate::cluster::{head, written};

@@ -3,10 +3,11 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ringwright_node::unstable::{Config, Node as Core};
 use ringwright_runtime::{GroupSession, Udp};
-use ringwright_stack::group::Event;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Config, GroupName, Node as Core, NodeId};
+use ringwright_totem::group::Event;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{GroupName, NodeId};
 
 /// Maximum duration of a test, only reached if something is broken.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);

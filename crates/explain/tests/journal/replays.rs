@@ -5,8 +5,9 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 use ringwright_explain::trace::journal::{DifferenceKind, Outcome, ReplayEvent, replay};
+use ringwright_node::unstable::{Input, Node, Output, manager};
 use ringwright_runtime::journal::{Continuation, Head, Record};
-use ringwright_stack::{Input, Instant, Node, Output, manager};
+use ringwright_totem::Instant;
 use tempfile::TempDir;
 
 use crate::cluster::{Recorded, digest, head, recorded, written};

@@ -241,7 +241,7 @@ fn small() -> PathBuf {
 
 /// The key of the encrypted recordings.
 fn key() -> String {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../core/knet/tests/data");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../node/tests/knet/data");
     dir.join("authkey").display().to_string()
 }
 

@@ -21,7 +21,7 @@ fn capture(name: &str) -> PathBuf {
 
 /// The key of the encrypted captures.
 fn key() -> String {
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../core/knet/tests/data");
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../node/tests/knet/data");
     dir.join("authkey").display().to_string()
 }
 

@@ -45,7 +45,7 @@ fn misleading_logs() {
 fn captures() {
     let key = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../core/knet/tests/data/authkey"
+        "/../node/tests/knet/data/authkey"
     );
     explain_all("evidence", &["--key", key, "--capture"]);
 }

@@ -4,12 +4,11 @@ use alloc::format;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use ringwright_stack as stack;
-use ringwright_stack::manager::{self, Settings, StoredCib};
-use ringwright_stack::resource::{ExitCode, Outcome};
-
 use super::Node;
 use crate::resources::{Supervisor, explain};
+use crate::stack;
+use crate::stack::manager::resource::{ExitCode, Outcome};
+use crate::stack::manager::{self, Settings, StoredCib};
 use crate::stored::StoredState;
 use crate::{Config, Event, Explanation, StartError};
 

@@ -11,8 +11,9 @@ use core::time::Duration;
 
 use ringwright_scheduler::cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
 use ringwright_scheduler::cib::{self, Cib, Colocation, Location, Operation, Order, Primitive};
-use ringwright_stack::api::quorum::Rule;
-use ringwright_stack::manager::{CIB_MAX, StoredCib, configuration_errors};
+
+use crate::quorum::Rule;
+use crate::stack::manager::{CIB_MAX, StoredCib, configuration_errors};
 
 /// The score of a mandatory constraint. `INFINITY` means "must", and `-INFINITY` means "must not", which wins over "must".
 pub const INFINITY: i32 = cib::INFINITY;

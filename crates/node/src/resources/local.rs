@@ -7,12 +7,13 @@ use alloc::collections::VecDeque;
 use alloc::string::ToString;
 use core::time::Duration;
 
-use ringwright_stack::resource::{
-    self as ocf, Action, AttemptId, Execution, ExitCode, Operation, Renewal,
-};
-use ringwright_stack::{Instant, manager};
+use ringwright_totem::Instant;
 
 use super::declaration::Resource;
+use crate::stack::manager;
+use crate::stack::manager::resource::{
+    self as ocf, Action, AttemptId, Execution, ExitCode, Operation, Renewal,
+};
 use crate::{Outcome, Output, Task, TaskId};
 
 /// The queues to the program and to the resource manager.

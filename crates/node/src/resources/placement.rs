@@ -7,11 +7,11 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use ringwright_scheduler::{Cause, Change, Options, Reason, Verb, place};
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::{Manager, NodeStatus, Presence, Work};
-use ringwright_stack::resource::ExitCode;
+use ringwright_totem::NodeId;
 
 use super::declaration::FENCE_DEVICE;
+use crate::stack::manager::resource::ExitCode;
+use crate::stack::manager::{Manager, NodeStatus, Presence, Work};
 
 /// Pacemaker's node attribute for standby.
 pub(super) const STANDBY: &str = "standby";

@@ -7,15 +7,14 @@ use alloc::vec::Vec;
 use core::net::IpAddr;
 use core::time::Duration;
 
-use ringwright_stack::NodeId;
-use ringwright_stack::api::quorum;
-use ringwright_stack::manager::{self, Change, ChangeError, Manager, StoredCib};
-use ringwright_stack::resource::{Action, AttemptId, Fencing, Operation};
+use ringwright_totem::NodeId;
 
 use super::declaration::{Declaration, MARK};
 use super::local::{Effects, LocalResource, exit_status, undeclared};
 use super::placement::{Placement, QUORUM_RULE, STANDBY, differing_rules};
-use crate::{Event, InputError, Outcome, Output, Quorum, Task, TaskId};
+use crate::stack::manager::resource::{Action, AttemptId, Fencing, Operation};
+use crate::stack::manager::{self, Change, ChangeError, Manager, StoredCib};
+use crate::{Event, InputError, Outcome, Output, Quorum, Task, TaskId, quorum};
 
 /// The id of the change that submits the declaration.
 const DECLARE: u64 = 1;

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use ringwright_map::VecMap;
+use ringwright_node::unstable::coordination::ClusterInput;
 use ringwright_replica::cluster::Candidacy;
-use ringwright_stack::coordination::ClusterInput;
 
 use crate::Node;
 use crate::error::Refusal;

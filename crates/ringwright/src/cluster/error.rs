@@ -2,8 +2,8 @@
 
 use ringwright_replica::cluster as registry;
 use ringwright_runtime::RequestError;
-use ringwright_stack::Rejected;
-use ringwright_stack::group::JoinError;
+use ringwright_totem::Rejected;
+use ringwright_totem::group::JoinError;
 
 use crate::error::{Effect, Ended, Refusal, Waiting};
 use crate::replica::ApplyError;

@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
+use ringwright_node::unstable::coordination::{ReplicaId, Start};
 use ringwright_replica::cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_runtime::{BoxFuture, host, watch};
-use ringwright_stack::coordination::{ReplicaId, Start};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::directory::{KeyChange, PeerDirectory};

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, ReplicaId, View};
 use ringwright_replica::Voters;
 use ringwright_replica::cluster::{Command, PeerChange};
 use ringwright_runtime::watch;
-use ringwright_stack::NodeId;
-use ringwright_stack::coordination::{ClusterInput, Coordinator, ReplicaId, View};
+use ringwright_totem::NodeId;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringwright_node::unstable::coordination::{ClusterInput, View};
 use ringwright_replica::cluster::PeerChange;
-use ringwright_stack::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
 use super::error::ClusterError;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::coordination::View;
+use ringwright_node::unstable::coordination::View;
 
 /// The nodes of a cluster, as one of them sees them; see [`Node::watch_members`](crate::Node::watch_members).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

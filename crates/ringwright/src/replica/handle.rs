@@ -8,11 +8,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use ringwright_node::unstable::coordination::{Input, Open, ReplicaId, group_name};
 use ringwright_replica::cluster::Registry;
 use ringwright_replica::{COMMAND_BYTES_MAX, Condition, Identity};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{BoxFuture, RequestError, watch};
-use ringwright_stack::coordination::{Input, Open, ReplicaId, group_name};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 

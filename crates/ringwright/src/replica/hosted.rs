@@ -10,14 +10,14 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use ringwright_map::VecMap;
+use ringwright_node::unstable::coordination::{
+    Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
+};
 use ringwright_replica::cluster::Registry;
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Backup, Condition, Failure, Output, Replica, Voters};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{host, observer, watch};
-use ringwright_stack::coordination::{
-    Coordinator, Input, Outcome, ReplicaId, ReplicaInput, Report,
-};
 use tokio::sync::mpsc;
 use tracing::{error, info, warn};
 

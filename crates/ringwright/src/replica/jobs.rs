@@ -4,17 +4,16 @@
 //! Each job reports its result to the replica as a [`JobResult`] message.
 
 use std::io::{self, Write};
-
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::unstable::coordination::ReplicaInput;
 use ringwright_replica::format::FileKind;
 use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{ArchivePart, Compaction, Part, Record, Replica, SnapshotFile as Id};
 use ringwright_runtime::{files, host};
-use ringwright_stack::coordination::ReplicaInput;
 use tokio::time::Instant;
 use tracing::{error, info, warn};
 

@@ -7,10 +7,10 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use ringwright_node::unstable::coordination::ReplicaId;
 use ringwright_replica::{
     Applied, ArchivePart, Condition, Part, Record, SnapshotFile as Id, Status,
 };
-use ringwright_stack::coordination::ReplicaId;
 use tokio::sync::{mpsc, oneshot};
 
 use super::callers::{Caller, Reply};

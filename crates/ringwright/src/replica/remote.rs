@@ -6,9 +6,9 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
+use ringwright_node::unstable::coordination::ReplicaId;
 use ringwright_replica::Status;
 use ringwright_runtime::BoxFuture;
-use ringwright_stack::coordination::ReplicaId;
 use tokio::sync::oneshot;
 
 use super::error::ApplyError;

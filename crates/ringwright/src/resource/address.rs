@@ -3,18 +3,18 @@
 use std::io;
 use std::net::IpAddr;
 
+use ringwright_node::unstable::manager::resource::{Action, Lease, Outcome};
 use ringwright_runtime::Executor;
-use ringwright_stack::resource::{Action, Lease, Outcome};
 use tokio::time::Instant;
 
 pub(super) use system::Addresses;
 
 #[cfg(all(target_os = "linux", feature = "floating-address"))]
 mod system {
+    use ringwright_node::unstable::manager::resource::Renewal;
     use ringwright_runtime::linux::Privileges;
     use ringwright_runtime::linux::address::{AddressExecutor, Expiry};
-    use ringwright_stack::NodeId;
-    use ringwright_stack::resource::Renewal;
+    use ringwright_totem::NodeId;
 
     use super::{Action, Executor, Instant, IpAddr, Lease, Outcome, io};
 

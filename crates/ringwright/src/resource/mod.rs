@@ -35,18 +35,16 @@ mod guard;
 mod runner;
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::{fmt, io};
 
 use ringwright_map::VecMap;
-use ringwright_node::internal::{Declaration, Supervisor, explain};
+use ringwright_node::unstable::manager::Settings;
+use ringwright_node::unstable::{Config, Declaration, Supervisor, explain};
 #[doc(inline)]
 pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
 use ringwright_runtime::{BoundKnet, Driver, NodeThread, StartError, Store, host, watch};
-use ringwright_stack::Config;
-use ringwright_stack::manager::Settings;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::address::ParsedAddress;
@@ -202,7 +200,7 @@ impl Builder {
         self.resources
             .declaration
             .resources
-            .push(ringwright_node::internal::floating_address(name, address));
+            .push(ringwright_node::unstable::floating_address(name, address));
         self
     }
 

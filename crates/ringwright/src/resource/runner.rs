@@ -6,11 +6,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ringwright_node::internal::Supervisor;
+use ringwright_node::unstable::Supervisor;
+use ringwright_node::unstable::manager::{self, Manager};
 use ringwright_node::{Event, Outcome, Output, Placement, Task, TaskId};
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::{BoxFuture, ProgramResources, host, observer, watch};
-use ringwright_stack::manager::{self, Manager};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};

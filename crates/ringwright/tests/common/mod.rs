@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright::corosync::Conf;
+use ringwright_node::unstable::manager::StoredCib;
+use ringwright_node::unstable::{Config, Node as Core};
 use ringwright_runtime::{
     Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket,
     NodeHandle, Socket, Store, Transport, Udp,
 };
-use ringwright_stack::group::Event;
-use ringwright_stack::manager::StoredCib;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Config, GroupName, LinkHint, Node as Core, NodeId, Stable, Target};
+use ringwright_totem::group::Event;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{GroupName, LinkHint, NodeId, Stable, Target};
 use tokio::sync::{Notify, watch};
 
 /// Maximum duration of a test, only reached if something is broken.
@@ -122,7 +123,8 @@ impl LoopbackCluster {
         if has_loopback_network() {
             return Network::Udp(self.udp(me));
         }
-        let mut links = ringwright_knet::Config::new(NodeId(me.into()), self.timing.token());
+        let mut links =
+            ringwright_node::unstable::knet::Config::new(NodeId(me.into()), self.timing.token());
         for node in (1..=3).filter(|node| *node != me) {
             links = links.with_path(NodeId(node.into()), 0, self.socket_address(node));
         }

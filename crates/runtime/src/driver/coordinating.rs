@@ -1,6 +1,6 @@
 //! The step of the event loop that feeds the node its inputs for replicas, leaders and shards.
 
-use ringwright_stack::{Input, Node};
+use ringwright_node::unstable::{Input, Node};
 
 use super::Driver;
 use crate::{CoordinationRunner, Ended, Transport};

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use ringwright_stack::{Event, Node, NodeId, Output};
+use ringwright_node::unstable::{Node, Output};
+use ringwright_totem::{Event, NodeId};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::warn;

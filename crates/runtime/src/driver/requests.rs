@@ -6,8 +6,9 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 #[cfg(feature = "resources")]
-use ringwright_stack::manager;
-use ringwright_stack::{Config, Input, Instant, Node, Rejected, Target};
+use ringwright_node::unstable::manager;
+use ringwright_node::unstable::{Config, Input, Node};
+use ringwright_totem::{Instant, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;

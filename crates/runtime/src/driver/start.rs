@@ -7,7 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_stack::{Config, ConfigError, Instant, Node as Core, Stable};
+use ringwright_node::unstable::{Config, Node as Core};
+use ringwright_totem::{ConfigError, Instant, Stable};
 use tokio::sync::{Mutex, watch};
 
 use super::storing::StableSaver;

@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_stack::Stable;
+use ringwright_totem::Stable;
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 

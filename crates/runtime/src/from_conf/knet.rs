@@ -6,8 +6,8 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use ringwright_conf::{Config, Crypto, KeySource};
-use ringwright_knet::{self as knet, Credentials, Key, Suite};
-use ringwright_stack::NodeId;
+use ringwright_node::unstable::knet::{self, Credentials, Key, Suite};
+use ringwright_totem::NodeId;
 use zeroize::Zeroizing;
 
 use super::{ConfError, links_of};

@@ -3,8 +3,9 @@
 
 use std::fmt::{self, Write};
 
-use ringwright_stack::group::{Event, Process};
-use ringwright_stack::{Output, Target};
+use ringwright_node::unstable::Output;
+use ringwright_totem::Target;
+use ringwright_totem::group::{Event, Process};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A running digest of outputs: equal runs have equal digests.
@@ -52,7 +53,7 @@ impl Digest {
             Output::Left => self.number(7),
             Output::Resource(output) => match &**output {
                 // The `Debug` output would contain the whole configuration twice.
-                ringwright_stack::manager::Output::Store(config) => {
+                ringwright_node::unstable::manager::Output::Store(config) => {
                     self.number(8);
                     self.bytes(config.encode().as_bytes());
                 }

@@ -1,10 +1,9 @@
 //! The errors that reading or replaying a journal can have. Each names the file, and the position of the damage if it is known.
 
-use std::fmt;
-use std::io;
 use std::path::PathBuf;
+use std::{fmt, io};
 
-use ringwright_stack::ConfigError;
+use ringwright_totem::ConfigError;
 
 use super::head::FORMAT;
 

@@ -1,6 +1,7 @@
 //! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-explain` reads them.
 
-use ringwright_stack::{Config, Input, Instant, Stable};
+use ringwright_node::unstable::{Config, Input};
+use ringwright_totem::{Instant, Stable};
 use serde::{Deserialize, Serialize};
 
 use crate::Counters;

@@ -1,6 +1,7 @@
 //! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the thread that writes the files.
 
-use ringwright_stack::{Input, Instant};
+use ringwright_node::unstable::Input;
+use ringwright_totem::Instant;
 use serde::Serialize;
 
 use super::chain::{Chain, put_varint};

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright_stack::{Config, Event, Input, Instant, Node, Output, Stable};
+use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_totem::{Event, Instant, Stable};
 use tracing::warn;
 
 use super::digest::Digest;

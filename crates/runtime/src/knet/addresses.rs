@@ -7,8 +7,8 @@ use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ringwright_knet::LINKS_MAX;
 use ringwright_map::VecMap;
+use ringwright_node::unstable::knet::LINKS_MAX;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 

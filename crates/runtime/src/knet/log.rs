@@ -1,7 +1,7 @@
 //! Turns the events of the knet protocol into log lines for the operator: links that fail or work again, and packets that were dropped.
 
-use ringwright_knet::{Cause, Config, DropReason, Event};
-use ringwright_stack::NodeId;
+use ringwright_node::unstable::knet::{Cause, Config, DropReason, Event};
+use ringwright_totem::NodeId;
 use tracing::{debug, info, warn};
 
 /// Logs an event. A line about a link names the link, the node and its address.

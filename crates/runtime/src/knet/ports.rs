@@ -8,15 +8,14 @@ use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::time::Duration;
 
-use ringwright_knet::LINKS_MAX;
+use ringwright_node::unstable::knet::LINKS_MAX;
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::addresses::AddressStates;
-use crate::Counters;
 use crate::udp::echo::Echo;
 use crate::udp::port::Port;
-use crate::watch;
+use crate::{Counters, watch};
 
 /// The time before a failed socket is replaced. It is short, so that the peers don't notice.
 const RETRY_FIRST: Duration = Duration::from_millis(100);

@@ -11,19 +11,21 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_knet::{Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots};
-use ringwright_stack::coordination::Topic;
-use ringwright_stack::{Instant, LinkHint, NodeId, Target};
+use ringwright_node::unstable::coordination::Topic;
+use ringwright_node::unstable::knet::{
+    Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots,
+};
+use ringwright_totem::{Instant, LinkHint, NodeId, Target};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time;
 
 use super::ports::{Ports, links};
 use super::{Contact, Knet, log};
-use crate::host::Report;
+use crate::host::{self, Report};
 use crate::udp::coalesce::Coalescer;
 use crate::udp::port::Port;
-use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, host, platform};
+use crate::{Alarm, BATCH_MAX, Batch, Counters, KnetStatistics, Socket, platform};
 
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;

@@ -154,7 +154,7 @@ impl Interfaces {
     }
 
     /// Returns the names and networks of interfaces that are down or unplugged, except networks that another interface reaches.
-    /// Format of the node attribute [`UNPLUGGED`](ringwright_stack::manager::UNPLUGGED): `eth1 10.0.0.2/24`.
+    /// Format of the node attribute [`UNPLUGGED`](ringwright_node::unstable::manager::UNPLUGGED): `eth1 10.0.0.2/24`.
     #[must_use]
     pub fn unplugged(&self) -> String {
         let is_broken = |address: &&Address| {

@@ -6,7 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use ringwright_stack::ring::Stats;
+use ringwright_totem::ring::Stats;
 use tokio::time::Instant;
 
 /// The shortest and the longest period over which rotations are counted. The token of an idle ring rotates slowly, so it can take a while

@@ -1,6 +1,6 @@
 //! Chooses the log level and the rate limit for each event of the resource manager. The module `log` writes the lines.
 
-use ringwright_stack::manager::Event;
+use ringwright_node::unstable::manager::Event;
 use tracing::Level;
 
 use super::{CHANGE_LINES, Log, REPEATABLE_LINES, Style};

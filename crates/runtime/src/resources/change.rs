@@ -1,6 +1,6 @@
 //! The methods of [`NodeHandle`] for its resource manager: changing the resource configuration, and reading resource events.
 
-use ringwright_stack::manager::{Change, CibVersion, Event};
+use ringwright_node::unstable::manager::{Change, CibVersion, Event};
 use tokio::sync::oneshot;
 
 use crate::feed::{NodeEvent, Reader};

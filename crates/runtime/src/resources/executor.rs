@@ -3,11 +3,12 @@
 //!
 //! The daemon implements it with the kernel and OCF agents, and the simulations implement it with a model.
 
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{
+use ringwright_node::unstable::NodeEntry;
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{
     Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
-use ringwright_stack::{NodeEntry, NodeId};
+use ringwright_totem::NodeId;
 use tokio::time::Instant;
 
 /// Carries out the resource manager's actions on this host.

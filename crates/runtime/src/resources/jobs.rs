@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ringwright_stack::manager::{Input, RevocationNonce};
-use ringwright_stack::resource::{
+use ringwright_node::unstable::NodeEntry;
+use ringwright_node::unstable::manager::resource::{
     Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
-use ringwright_stack::{NodeEntry, NodeId};
+use ringwright_node::unstable::manager::{Input, RevocationNonce};
+use ringwright_totem::NodeId;
 use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
@@ -77,7 +78,7 @@ impl<E: Executor> Jobs<E> {
         &mut self,
         clock: Clock,
         resource: String,
-        until: ringwright_stack::Instant,
+        until: ringwright_totem::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let at = clock.at(until);
@@ -104,7 +105,7 @@ impl<E: Executor> Jobs<E> {
         attempt: AttemptId,
         node: NodeId,
         nonce: RevocationNonce,
-        until: ringwright_stack::Instant,
+        until: ringwright_totem::Instant,
     ) {
         let executor = Arc::clone(&self.executor);
         let until = clock.at(until);

@@ -13,10 +13,8 @@ use std::future::poll_fn;
 use std::io;
 use std::task::{Context, Poll};
 
-use ringwright_stack::manager::{Change, Event, Input, Manager, Output};
-use ringwright_stack::{Config, Node, NodeEntry};
-
-pub use executor::{Executor, NoExecutor};
+use ringwright_node::unstable::manager::{Change, Event, Input, Manager, Output};
+use ringwright_node::unstable::{Config, Node, NodeEntry};
 
 use crate::clock::Clock;
 use crate::feed::{Feed, NodeEvent};
@@ -27,6 +25,8 @@ use crate::store::SharedStore;
 use crate::{BoxFuture, Store};
 use jobs::Jobs;
 use saver::ConfigSaver;
+
+pub use executor::{Executor, NoExecutor};
 
 /// The resources that a program implements itself. They see each output of the manager before the [`Executor`] does. The crate
 /// `ringwright` implements this trait.

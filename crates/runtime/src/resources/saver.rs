@@ -4,7 +4,7 @@ use std::future::pending;
 use std::io;
 use std::time::Duration;
 
-use ringwright_stack::manager::{ConfigMark, Input, StoredCib};
+use ringwright_node::unstable::manager::{ConfigMark, Input, StoredCib};
 use tokio::time::{Instant, sleep_until};
 use tracing::{error, info};
 

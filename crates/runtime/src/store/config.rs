@@ -1,11 +1,10 @@
 //! The files in which [`FileStore`](super::FileStore) keeps the resource configuration. The current file is replaced atomically, and the
 //! previous version is kept in case the current file is damaged.
 
-use std::fs;
-use std::io;
 use std::path::Path;
+use std::{fs, io};
 
-use ringwright_stack::manager::{DamagedCib, StoredCib};
+use ringwright_node::unstable::manager::{DamagedCib, StoredCib};
 use tracing::{error, warn};
 
 use crate::files::{self, replace, set_aside};

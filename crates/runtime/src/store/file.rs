@@ -5,9 +5,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 #[cfg(feature = "resources")]
-use ringwright_stack::manager::StoredCib;
-use ringwright_stack::ring::RING_SEQ_MAX;
-use ringwright_stack::{NodeId, Stable};
+use ringwright_node::unstable::manager::StoredCib;
+use ringwright_totem::ring::RING_SEQ_MAX;
+use ringwright_totem::{NodeId, Stable};
 
 use super::Store;
 #[cfg(feature = "resources")]

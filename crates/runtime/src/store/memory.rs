@@ -3,9 +3,9 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ringwright_stack::Stable;
 #[cfg(feature = "resources")]
-use ringwright_stack::manager::StoredCib;
+use ringwright_node::unstable::manager::StoredCib;
+use ringwright_totem::Stable;
 
 use super::Store;
 

@@ -4,7 +4,7 @@
 use std::net::SocketAddr;
 
 use bytes::Bytes;
-use ringwright_stack::{NodeId, Target};
+use ringwright_totem::{NodeId, Target};
 
 /// Maximum number of bytes in a run: it is a single UDP datagram until the kernel splits it.
 const RUN_BYTES_MAX: usize = 65_000;

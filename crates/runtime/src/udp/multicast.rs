@@ -5,13 +5,13 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use bytes::Bytes;
-use ringwright_stack::Target;
+use ringwright_totem::Target;
 
 use super::coalesce::Coalescer;
 use super::port::Port;
 use super::{MulticastGroup, Udp};
-use crate::platform::{self, socket::unbound};
-use crate::{BATCH_MAX, Batch, Counters};
+use crate::platform::socket::unbound;
+use crate::{BATCH_MAX, Batch, Counters, platform};
 
 /// The sockets of the transport `udp`.
 #[derive(Debug)]

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::Arena;
+use ringwright_totem::Arena;
 use socket2::Socket;
 use tokio::time;
 

@@ -8,11 +8,12 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use bytes::Bytes;
-use ringwright_stack::{NodeId, Target};
+use ringwright_totem::{NodeId, Target};
 use tokio::sync::oneshot;
 
 use super::coalesce::{Coalescer, Run};
-use crate::platform::{self, socket::KernelSocket};
+use crate::platform;
+use crate::platform::socket::KernelSocket;
 
 /// The datagrams that the thread sends to its share of the nodes.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::{NodeId, Target};
+use ringwright_totem::{NodeId, Target};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

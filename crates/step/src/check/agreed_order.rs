@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, MessageId, RecordKind};

@@ -6,8 +6,8 @@
 //! members of the last ring that are no longer present. Source: "Extended virtual synchrony", specifications 2 (delivery of
 //! configuration changes) and 1.4; `cpg_initialize(3)` on members and joined lists.
 
-use ringwright_stack::ring::Configuration;
-use ringwright_stack::{Event, Instant, NodeId};
+use ringwright_totem::ring::Configuration;
+use ringwright_totem::{Event, Instant, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, RecordKind};

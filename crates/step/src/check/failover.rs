@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_stack::{Event, Instant, NodeId, ring};
+use ringwright_totem::{Event, Instant, NodeId, ring};
 
 use super::healthy::outages;
 use super::{Violation, ensure};

@@ -1,8 +1,8 @@
 //! Builds histories by hand. The unit tests of the checkers use them to show that each checker detects a violation.
 
-use ringwright_stack::group::{Process, Reason};
-use ringwright_stack::ring::Configuration;
-use ringwright_stack::{Event, GroupName, Instant, NodeId, RingId};
+use ringwright_totem::group::{Process, Reason};
+use ringwright_totem::ring::Configuration;
+use ringwright_totem::{Event, GroupName, Instant, NodeId, RingId};
 
 use crate::history::{History, Incarnation, MessageId, RecordKind, SentMessage};
 use crate::script::Store;

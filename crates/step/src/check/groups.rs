@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::group::{Process, Reason};
-use ringwright_stack::{Event, GroupName, NodeId};
+use ringwright_totem::group::{Process, Reason};
+use ringwright_totem::{Event, GroupName, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, RecordKind};

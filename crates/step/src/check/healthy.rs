@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_stack::{Event, Instant, NodeId};
+use ringwright_totem::{Event, Instant, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, MessageId, Record, RecordKind};

@@ -20,7 +20,7 @@ pub mod sender_order;
 pub mod settled;
 pub mod virtual_synchrony;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use crate::history::History;
 use crate::settings::Settings;

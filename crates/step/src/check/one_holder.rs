@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

@@ -22,8 +22,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_stack::quorum::TwoNode;
-use ringwright_stack::{Event, Instant, NodeId, ring};
+use ringwright_totem::quorum::TwoNode;
+use ringwright_totem::{Event, Instant, NodeId, ring};
 
 use super::{Violation, ensure};
 use crate::device::Options;
@@ -175,7 +175,8 @@ impl<'a> Overlaps<'a> {
 
     /// Returns true if a node may still count the vote that another side has had `since` that time.
     fn may_count(&self, node: NodeId, since: Instant, now: Instant) -> bool {
-        use {QdeviceChange as Change, ScriptCommand as Command};
+        use QdeviceChange as Change;
+        use ScriptCommand as Command;
         let Some(device) = &self.device else {
             return false;
         };

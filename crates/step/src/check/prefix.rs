@@ -11,7 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::{Event, GroupName};
+use ringwright_totem::{Event, GroupName};
 
 use super::{Violation, ensure};
 use crate::history::{History, MessageId, RecordKind};

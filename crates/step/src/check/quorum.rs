@@ -6,8 +6,9 @@
 //! at a time, so two rings with disjoint members are never both quorate. `two_node` is the documented exception for a cluster of two, and
 //! isn't checked. Source: votequorum(5).
 
-use ringwright_stack::ring::Configuration;
-use ringwright_stack::{Event, quorum::Options};
+use ringwright_totem::Event;
+use ringwright_totem::quorum::Options;
+use ringwright_totem::ring::Configuration;
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

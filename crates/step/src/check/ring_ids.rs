@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::Event;
-use ringwright_stack::ring::RING_SEQ_MAX;
+use ringwright_totem::Event;
+use ringwright_totem::ring::RING_SEQ_MAX;
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

@@ -8,8 +8,8 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::GroupName;
-use ringwright_stack::group::Process;
+use ringwright_totem::GroupName;
+use ringwright_totem::group::Process;
 
 use super::{Violation, ensure};
 use crate::history::{History, MessageId, RecordKind};

@@ -6,8 +6,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::ring::PhaseName;
+use ringwright_totem::{Event, NodeId};
 
 use super::{Violation, quorum, self_delivery};
 use crate::history::{History, Incarnation, RecordKind};

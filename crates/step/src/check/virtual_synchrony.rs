@@ -8,8 +8,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_stack::group::Process;
-use ringwright_stack::{Event, GroupName, Instant, NodeId, RingId};
+use ringwright_totem::group::Process;
+use ringwright_totem::{Event, GroupName, Instant, NodeId, RingId};
 
 use super::{Violation, ensure};
 use crate::history::{History, Incarnation, MessageId, RecordKind};

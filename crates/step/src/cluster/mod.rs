@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::ring::{Configuration, PhaseName};
-use ringwright_stack::{Event, Instant, NodeId};
+use ringwright_totem::ring::{Configuration, PhaseName};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Event, Instant, NodeId};
 
 use crate::check::{self, Violation};
 use crate::history::{Incarnation, MessageId, RecordKind};
@@ -67,7 +67,7 @@ impl ScriptedCluster {
     /// # Panics
     /// Panics if the node isn't running.
     #[must_use]
-    pub fn node(&self, node: u32) -> &ringwright_stack::Node {
+    pub fn node(&self, node: u32) -> &ringwright_node::unstable::Node {
         self.world.node(NodeId(node)).expect("the node is running")
     }
 

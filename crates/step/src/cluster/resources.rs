@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use ringwright_stack::manager::{Change, ChangeError, CibVersion, Input, Manager};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_node::unstable::manager::{Change, ChangeError, CibVersion, Input, Manager};
+use ringwright_totem::{Instant, NodeId};
 
 use super::ScriptedCluster;
 use crate::host::Kernel;

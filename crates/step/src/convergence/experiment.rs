@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::views::{Role, Views};
 use super::{Driver, LASTING, Measurement, Period, Profile, Scenario, Trial, Waits};

@@ -14,7 +14,7 @@ mod views;
 
 use std::time::Duration;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 use serde::{Deserialize, Serialize};
 
 use crate::script::ScriptCommand;

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ringwright_stack::{Event, Instant, NodeId, ring};
+use ringwright_totem::{Event, Instant, NodeId, ring};
 
 use super::{Change, Driver, Measurement, Report, Trial, Waits, experiment};
 use crate::history::RecordKind;

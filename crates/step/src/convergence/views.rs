@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::spans::{Spans, uncovered};
 use super::{Change, Outage, Period, Report};

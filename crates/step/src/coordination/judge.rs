@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright_stack::coordination::ReplicaId;
+use ringwright_node::unstable::coordination::ReplicaId;
 
 /// A guarantee that applications can rely on. An *item* is a leadership or a shard, and a *term* is one period of owning it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -8,11 +8,11 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::coordination::registry::{Command, PeerChange, Profile, Registry};
-use ringwright_stack::coordination::replica::{
+use ringwright_node::unstable::coordination::registry::{Command, PeerChange, Profile, Registry};
+use ringwright_node::unstable::coordination::replica::{
     self, Answer, Condition, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
 };
-use ringwright_stack::coordination::{
+use ringwright_node::unstable::coordination::{
     ClusterInput, Input, Open, Output, ReplicaId, ReplicaInput, Start, View,
 };
 

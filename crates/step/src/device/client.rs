@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use ringwright_stack::{Instant, RingId};
+use ringwright_totem::{Instant, RingId};
 
 use super::{Options, Reply, Request, Ring};
 use crate::Rng;

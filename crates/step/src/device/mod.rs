@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ringwright_conf::Config;
-use ringwright_stack::{NodeId, RingId};
+use ringwright_totem::{NodeId, RingId};
 
 pub(crate) use client::Client;
 pub(crate) use server::Server;

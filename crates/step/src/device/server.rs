@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use ringwright_map::VecMap;
-use ringwright_stack::{Instant, NodeId, RingId};
+use ringwright_totem::{Instant, NodeId, RingId};
 
 use super::{Algorithm, Options, Reply, Request, Ring, TieBreaker};
 

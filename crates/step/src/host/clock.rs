@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 const MILLION: i64 = 1_000_000;
 

@@ -6,7 +6,7 @@ use std::collections::BinaryHeap;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use super::Encryption;
 

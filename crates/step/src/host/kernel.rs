@@ -5,9 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::Instant;
-use ringwright_stack::manager::RevocationNonce;
-use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
+use ringwright_node::unstable::manager::RevocationNonce;
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal,
+};
+use ringwright_totem::Instant;
 
 /// A resource that a kernel holds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// The reason why a datagram was lost.

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 /// The host that answers for an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ringwright_conf::network;
 use ringwright_map::VecMap;
-use ringwright_stack::{Instant, NodeId, Target};
+use ringwright_totem::{Instant, NodeId, Target};
 
 use super::flight::{FlightKind, PacketInFlight};
 use super::losses::{LossCause, Losses};

@@ -7,8 +7,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ringwright_conf::network;
-use ringwright_stack::{Instant, NodeId};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Instant, NodeId};
 
 use super::flight::{FlightKind, PacketInFlight, kind_number};
 use super::losses::LossCause;

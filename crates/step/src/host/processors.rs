@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
 /// Waking a process costs as much as this many datagrams.

@@ -3,7 +3,7 @@
 
 use std::net::IpAddr;
 
-use ringwright_stack::{NodeId, Target};
+use ringwright_totem::{NodeId, Target};
 
 /// The binding of a socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@
 
 use std::time::Duration;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 /// How many consensus timeouts a daemon that started without a usable interface needs to form a ring, after the check that finds the
 /// interface. Measured: 4.0 to 4.7 s with a token timeout of 1 s, and 6.3 to 7.1 s with 1.65 s, each including up to a second until that

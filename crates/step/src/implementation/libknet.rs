@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf::{self as conf, LinkMode};
-use ringwright_knet::packet::{Body, Data, Packet, Ping, Probe};
-use ringwright_knet::{Input, Output, PacketType};
-use ringwright_stack::{Instant, NodeId, Target};
+use ringwright_node::unstable::knet::packet::{Body, Data, Packet, Ping, Probe};
+use ringwright_node::unstable::knet::{Input, Output, PacketType};
+use ringwright_totem::{Instant, NodeId, Target};
 
 /// The interval at which libknet checks its links.
 const TICK: Duration = Duration::from_millis(200);

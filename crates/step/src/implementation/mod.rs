@@ -12,8 +12,8 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use ringwright_conf::CorosyncVersion;
-use ringwright_stack::quorum::TwoNode;
-use ringwright_stack::ring::timing::TimingKeys;
+use ringwright_totem::quorum::TwoNode;
+use ringwright_totem::ring::timing::TimingKeys;
 use serde::{Deserialize, Serialize};
 
 use crate::Rng;

@@ -6,7 +6,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 use serde::{Deserialize, Serialize};
 
 use super::expect::Expectation;

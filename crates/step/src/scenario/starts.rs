@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use ringwright_totem::NodeId;
+
 use super::{ALONE, CaseBuilder, Scenario, ScenarioText};
 use crate::implementation::Implementation;
-use ringwright_stack::NodeId;
 
 pub(super) const ALL: &[Scenario] = &[
     Scenario {

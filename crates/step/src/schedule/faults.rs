@@ -7,9 +7,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultKind, NARROW_KBIT, Rng, SLOW_SYNC};
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Instant, NodeId};
 
 use crate::implementation::Implementation;
 use crate::script::{End, Link, Script, ScriptCommand, Store};

@@ -12,7 +12,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use crate::check::healthy::Healthy;
 use crate::script::Script;

@@ -7,10 +7,10 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
-use ringwright_stack::ring::FailureDetection;
-use ringwright_stack::ring::keys::{Field, TIMING_KEYS};
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::ring::FailureDetection;
+use ringwright_totem::ring::keys::{Field, TIMING_KEYS};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{Instant, NodeId};
 
 use super::faults::Network;
 use super::{Plan, conf};

@@ -11,9 +11,9 @@ mod words;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::ring::{self, PhaseName};
-use ringwright_stack::{Event, GroupName, Instant, NodeId};
+use ringwright_totem::ring::{self, PhaseName};
 use ringwright_totem::wire::Kind;
+use ringwright_totem::{Event, GroupName, Instant, NodeId};
 
 use crate::implementation::Implementation;
 pub use commands::{COMMANDS, CommandSyntax};

@@ -19,8 +19,8 @@
 use std::fmt;
 use std::sync::LazyLock;
 
-use ringwright_stack::NodeId;
-use ringwright_stack::ring::PhaseName;
+use ringwright_totem::NodeId;
+use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::Kind;
 
 use super::words::{Expected, Nodes, Time, Words, hex, instant, permille, time, unhex};
@@ -82,7 +82,7 @@ pub fn print(script: &Script) -> String {
     let lines = script.iter().map(|(at, command)| {
         format!(
             "{} {command}\n",
-            Time(at.since(ringwright_stack::Instant::ZERO))
+            Time(at.since(ringwright_totem::Instant::ZERO))
         )
     });
     lines.collect()

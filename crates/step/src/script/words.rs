@@ -5,7 +5,7 @@ use std::fmt::{self, Write};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 /// A cursor over the whitespace-separated words of a line.
 pub(super) struct Words<'a> {

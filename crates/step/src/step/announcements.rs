@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use ringwright_stack::resource::{Action, ExitCode, Operation, Outcome};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, Outcome};
+use ringwright_totem::{Instant, NodeId};
 
 use super::Step;
 use super::resources::Work;

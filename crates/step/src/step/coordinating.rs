@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use ringwright_stack::{Input, Instant, NodeId, coordination};
+use ringwright_node::unstable::{Input, coordination};
+use ringwright_totem::{Instant, NodeId};
 
 use super::Step;
 

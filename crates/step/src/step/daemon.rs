@@ -5,7 +5,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use ringwright_stack::{Input, LinkHint, Node, NodeId, Stable};
+use ringwright_node::unstable::{Input, Node};
+use ringwright_totem::{LinkHint, NodeId, Stable};
 
 use super::Step;
 use super::host::{Daemon, LATE_MAX, Running};

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use ringwright_stack::resource::{Action, ExitCode, FenceOperation, Fencing};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_node::unstable::manager::resource::{Action, ExitCode, FenceOperation, Fencing};
+use ringwright_totem::{Instant, NodeId};
 
 use crate::Rng;
 

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::Instant;
-use ringwright_stack::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
-use ringwright_stack::resource::{Action, ExitCode, Operation, WatchdogLease};
+use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, WatchdogLease};
+use ringwright_node::unstable::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
+use ringwright_totem::Instant;
 
 use crate::host::Kernel;
 

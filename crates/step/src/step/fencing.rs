@@ -1,9 +1,12 @@
 //! Simulated fence devices. They carry out a resource manager's request by crashing the target's daemon and clearing its kernel, and may
 //! reboot it later. The [`Environment`](super::Environment) can make them fail, or report late.
 
-use ringwright_stack::manager::Input as Answer;
-use ringwright_stack::resource::{AttemptId, ExitCode, FenceOperation, Fencing, Outcome};
-use ringwright_stack::{Input, Node, NodeId};
+use ringwright_node::unstable::manager::Input as Answer;
+use ringwright_node::unstable::manager::resource::{
+    AttemptId, ExitCode, FenceOperation, Fencing, Outcome,
+};
+use ringwright_node::unstable::{Input, Node};
+use ringwright_totem::NodeId;
 
 use super::Step;
 use super::environment::describe;

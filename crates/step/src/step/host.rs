@@ -4,16 +4,16 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Instant, LinkHint, Node, Stable};
+use ringwright_node::unstable::Node;
+use ringwright_totem::ring::PhaseName;
+use ringwright_totem::{Instant, LinkHint, Stable};
 
+use super::links::{Links, ReceivedDatagram};
 use crate::history::Incarnation;
 use crate::host::{Clock, PacketInFlight};
 use crate::implementation::{Implementation, InterfacePoll};
 use crate::setup::Machine;
 use crate::start::Boot;
-
-use super::links::{Links, ReceivedDatagram};
 
 /// The default size of a UDP socket's buffer in Linux (`net.core.rmem_default`), bytes.
 const SOCKET_BYTES_MAX: usize = 212_992;

@@ -6,8 +6,9 @@
 use std::time::Duration;
 
 use ringwright_conf as conf;
-use ringwright_stack::ring::PhaseName;
-use ringwright_stack::{Config, Instant};
+use ringwright_node::unstable::Config;
+use ringwright_totem::Instant;
+use ringwright_totem::ring::PhaseName;
 
 use super::Step;
 use super::host::StepHost;

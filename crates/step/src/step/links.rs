@@ -7,8 +7,9 @@ use std::net::IpAddr;
 
 use bytes::Bytes;
 use ringwright_conf as conf;
-use ringwright_knet::{Input, Knet, Output, Slots};
-use ringwright_stack::{self as node, Instant, LinkHint, NodeId};
+use ringwright_node::unstable as node;
+use ringwright_node::unstable::knet::{Input, Knet, Output, Slots};
+use ringwright_totem::{Instant, LinkHint, NodeId};
 
 use super::Step;
 use crate::host::PacketInFlight;
@@ -131,7 +132,7 @@ impl Step {
                 Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
                 Output::PortReported(peer) => inputs.push(hint(LinkHint::PortReported(peer))),
                 Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
-                Output::Event(ringwright_knet::Event::LinkUp { node, .. }) => {
+                Output::Event(ringwright_node::unstable::knet::Event::LinkUp { node, .. }) => {
                     inputs.push(hint(LinkHint::ProcessUp(node)));
                 }
                 Output::Event(_) => {}

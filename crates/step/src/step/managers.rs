@@ -1,7 +1,8 @@
 //! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and find out which machines hold a resource.
 
-use ringwright_stack::manager::{self, ChangeError, CibVersion, Manager};
-use ringwright_stack::{Input, Node, NodeId};
+use ringwright_node::unstable::manager::{self, ChangeError, CibVersion, Manager};
+use ringwright_node::unstable::{Input, Node};
+use ringwright_totem::NodeId;
 
 use super::Step;
 use super::environment::Environment;

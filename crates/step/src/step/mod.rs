@@ -25,11 +25,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_stack::ring::{self, GatherReason, PhaseName};
-use ringwright_stack::{
-    Event, GroupName, Input, Instant, LinkHint, Node, NodeId, Output, Target, coordination, group,
-    manager,
-};
+use ringwright_node::unstable::{Input, Node, Output, coordination, manager};
+use ringwright_totem::ring::{self, GatherReason, PhaseName};
+use ringwright_totem::{Event, GroupName, Instant, LinkHint, NodeId, Target, group};
 
 use crate::Rng;
 use crate::history::{
@@ -367,7 +365,7 @@ impl Step {
             HostAction::Timeout => self.time_out(node),
             HostAction::Disk => self.finish_write(node),
             HostAction::Links => {
-                self.link_input(node, ringwright_knet::Input::Timeout);
+                self.link_input(node, ringwright_node::unstable::knet::Input::Timeout);
             }
         }
     }
@@ -524,7 +522,7 @@ impl Step {
                 Output::Drain => self.drain(id),
                 Output::Ping(node) => {
                     self.ping(id, node);
-                    self.link_input(id, ringwright_knet::Input::Check(node));
+                    self.link_input(id, ringwright_node::unstable::knet::Input::Check(node));
                 }
                 Output::Event(event) => {
                     let incarnation = self.host(id).incarnation;
@@ -573,7 +571,10 @@ impl Step {
     fn transmit(&mut self, from: NodeId, to: Target, bytes: &Bytes) {
         self.history.digest.bytes(bytes);
         let message = &bytes[..];
-        if self.link_input(from, ringwright_knet::Input::Send { to, message }) {
+        if self.link_input(
+            from,
+            ringwright_node::unstable::knet::Input::Send { to, message },
+        ) {
             return;
         }
         let Self {

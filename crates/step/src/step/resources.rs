@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_stack::manager::{
+use ringwright_node::unstable::Input;
+use ringwright_node::unstable::manager::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
+use ringwright_node::unstable::manager::{
     Change, Input as Answer, Output, RevocationNonce, Settings, StoredCib,
 };
-use ringwright_stack::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
-use ringwright_stack::{Input, Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use super::Step;
 use super::environment::{Call, Environment, describe};

@@ -3,7 +3,7 @@
 //! Packets and timers then wait until their daemon has finished its earlier work, and has got a core. The daemon that has waited longest
 //! runs first.
 
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 use super::Step;
 use super::host::HostAction;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use super::Step;
 use super::resources::Work;

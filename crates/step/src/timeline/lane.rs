@@ -1,7 +1,6 @@
 //! Builds one machine's [`Lane`] by replaying its records. A new span begins whenever its state, members or quorum change.
 
-use ringwright_stack::ring;
-use ringwright_stack::{Event, NodeId};
+use ringwright_totem::{Event, NodeId, ring};
 
 use super::{Lane, Micros, Ring, Span, State, micros};
 use crate::history::{History, Record, RecordKind};

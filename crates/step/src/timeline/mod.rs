@@ -7,7 +7,7 @@ mod floating;
 mod lane;
 mod view;
 
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 use serde::{Deserialize, Serialize};
 
 use crate::history::{History, Record};

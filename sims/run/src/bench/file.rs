@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use ringwright_conf::term::{Failure, unusable};
 use ringwright_conf::{Config, Transport, network};
-use ringwright_stack::ring::FailureDetection;
 use ringwright_step::convergence::{Scenario, TotemCluster, TotemError, default_conf};
 use ringwright_step::{Implementation, Machine};
+use ringwright_totem::ring::FailureDetection;
 use serde::Serialize;
 
 /// corosync 3.1's default `token`, in ms.

@@ -5,8 +5,8 @@
 use std::io::{self, Write};
 
 use ringwright_conf::term::counted;
-use ringwright_stack::ring::Cause;
 use ringwright_step::convergence::{LASTING, Scenario};
+use ringwright_totem::ring::Cause;
 
 use super::Results;
 use crate::bench::chart::Chart;

@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, minority};
-use ringwright_stack::NodeId;
-use ringwright_stack::coordination::replica::Replica;
+use ringwright_node::unstable::coordination::replica::Replica;
+use ringwright_totem::NodeId;
 
 use super::{DELAY_MAX, Kind, LEDGER, Run};
 

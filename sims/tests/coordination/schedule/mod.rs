@@ -11,14 +11,14 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultGenerator, FaultKind as Kind, SLOW_SYNC, minority, swarm};
+use ringwright_node::unstable::coordination::registry::{Loss, PeerChange};
+use ringwright_node::unstable::coordination::replica::{LogCondition, UnavailabilityReason};
+use ringwright_node::unstable::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
 use ringwright_sims::coordination::{Disk, HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine, SHARDS};
 use ringwright_sims::schedule::link_under;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
 use ringwright_sims::{Digest, Rng, Settings, Step, World};
-use ringwright_stack::coordination::registry::{Loss, PeerChange};
-use ringwright_stack::coordination::replica::{LogCondition, UnavailabilityReason};
-use ringwright_stack::coordination::{ClusterInput, HEARTBEATS, Output, ReplicaId};
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::{Instant, NodeId};
 
 /// The faults that may hit any machine.
 const MACHINE_FAULTS: &[Kind] = &[

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use ringwright_conf::term::Outcome;
-use ringwright_stack::{NodeId, PAYLOAD_MAX};
+use ringwright_totem::{NodeId, PAYLOAD_MAX};
 
 use crate::daemons::Transport;
 use crate::throughput::{self, load, plain};

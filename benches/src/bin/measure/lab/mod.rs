@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use indicatif::{ProgressBar, ProgressStyle};
 use ringwright_conf::term::{Failure, Outcome};
-use ringwright_knet::Key;
+use ringwright_node::unstable::knet::Key;
 use ringwright_run::bench::chart;
 use ringwright_run::pages::html;
 use ringwright_sims::Rng;

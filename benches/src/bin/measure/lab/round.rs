@@ -8,7 +8,7 @@ use std::time::{Duration, SystemTime};
 use ringwright_conf::term::Failure;
 use ringwright_sims::Rng;
 use ringwright_sims::convergence::Scenario;
-use ringwright_stack::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
 
 use super::Program;
 use super::wire::Wire;

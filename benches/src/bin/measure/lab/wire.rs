@@ -22,9 +22,9 @@ use nix::sys::socket::{
 };
 use nix::sys::time::TimeSpec;
 use ringwright_conf::term::Failure;
-use ringwright_knet::packet::{Body, Packet};
-use ringwright_knet::{Key, Opener};
-use ringwright_stack::RingId;
+use ringwright_node::unstable::knet::packet::{Body, Packet};
+use ringwright_node::unstable::knet::{Key, Opener};
+use ringwright_totem::RingId;
 use ringwright_totem::wire::{ENCAPSULATED, Frame};
 
 /// Totem's port on the hosts: corosync's default.
@@ -244,7 +244,7 @@ fn decrypt_message(datagram: &[u8], opener: &mut Opener) -> Option<Bytes> {
 #[cfg(test)]
 mod tests {
     use etherparse::PacketBuilder;
-    use ringwright_stack::NodeId;
+    use ringwright_totem::NodeId;
     use ringwright_totem::wire::{Commit, CommitEntry, Header, Mcast, NORMAL};
 
     use super::*;

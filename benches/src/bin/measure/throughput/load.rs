@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf::term::{Failure, Outcome};
+use ringwright_node::unstable::Node as Core;
 use ringwright_run::bench::sample::float;
 use ringwright_runtime::from_conf::settings;
 use ringwright_runtime::{Driver, FileStore, NodeHandle};
-use ringwright_stack::group::Event;
-use ringwright_stack::{GroupName, Node as Core, NodeId};
+use ringwright_totem::group::Event;
+use ringwright_totem::{GroupName, NodeId};
 use tokio::sync::watch;
 use tokio::time;
 

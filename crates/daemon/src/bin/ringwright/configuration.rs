@@ -14,10 +14,10 @@ use clap::Args;
 use ringwright_conf::term::Failure;
 use ringwright_daemon::control::client::Control;
 use ringwright_daemon::control::{Request, resources};
+use ringwright_node::unstable::manager::{CIB_MAX, ChangeError, STALE};
 use ringwright_scheduler::cib::agent::Agent;
 use ringwright_scheduler::cib::edit::EditResult;
 use ringwright_scheduler::cib::{Cib, Status, check};
-use ringwright_stack::manager::{CIB_MAX, ChangeError, STALE};
 
 use crate::describe::describe;
 use crate::place::input;

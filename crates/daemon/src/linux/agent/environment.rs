@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ringwright_stack::resource::Action;
+use ringwright_node::unstable::manager::resource::Action;
 
 use super::paths::Paths;
 
@@ -92,7 +92,7 @@ fn reskey(name: &str, value: &str) -> Result<String, InvalidName> {
 mod tests {
     use std::time::Duration;
 
-    use ringwright_stack::resource::{Agent, AttemptId, Operation};
+    use ringwright_node::unstable::manager::resource::{Agent, AttemptId, Operation};
 
     use super::*;
 

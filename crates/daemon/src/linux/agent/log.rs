@@ -4,7 +4,9 @@
 
 use std::collections::VecDeque;
 
-use ringwright_stack::resource::{Action, Execution, LOG_LINES_MAX, Outcome, one_line};
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, LOG_LINES_MAX, Outcome, one_line,
+};
 use tracing::{debug, info, warn};
 
 use super::environment::REASON_PREFIX;

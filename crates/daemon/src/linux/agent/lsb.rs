@@ -2,7 +2,7 @@
 //!
 //! A monitor runs the script's `status`, whose exit statuses differ from OCF's and are converted here.
 
-use ringwright_stack::resource::{Action, ExitCode, Operation, Outcome};
+use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, Outcome};
 use tokio::process::Command;
 
 use super::blocking::on_disk;

@@ -17,14 +17,14 @@ mod systemd;
 
 use std::time::Duration;
 
-pub use paths::Paths;
-
-pub(crate) use fence::FenceAgents;
-pub(crate) use reload::Reloads;
-use ringwright_stack::resource::{
+use ringwright_node::unstable::manager::resource::{
     Action, Class, Execution, ExitCode, FenceOperation, Fencing, Operation, Outcome,
 };
 use tokio::time::timeout;
+
+pub(crate) use fence::FenceAgents;
+pub use paths::Paths;
+pub(crate) use reload::Reloads;
 
 /// How long after an action's timeout the disk with the agent's files counts as hung. An agent that has started is killed well before.
 const DISK_GRACE: Duration = Duration::from_secs(10);

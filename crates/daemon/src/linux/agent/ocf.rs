@@ -8,8 +8,10 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, ExitCode, Operation, Outcome,
+};
 use ringwright_scheduler::cib::agent::MetaData;
-use ringwright_stack::resource::{Action, Execution, ExitCode, Operation, Outcome};
 use tokio::process::Command;
 use tokio::time::Instant;
 use tracing::warn;

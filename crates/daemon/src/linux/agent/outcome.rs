@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
-use ringwright_stack::resource::{Execution, ExitCode, Operation, Outcome};
+use ringwright_node::unstable::manager::resource::{Execution, ExitCode, Operation, Outcome};
 
 use super::environment::REASON_PREFIX;
 use super::process::{ProcessResult, Termination};

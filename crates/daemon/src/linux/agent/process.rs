@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use ringwright_stack::resource::{OUTPUT_MAX, REASON_MAX};
+use ringwright_node::unstable::manager::resource::{OUTPUT_MAX, REASON_MAX};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, timeout, timeout_at};

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
 
+use ringwright_node::unstable::manager::resource::Operation;
 use ringwright_scheduler::cib::agent::MetaData;
-use ringwright_stack::resource::Operation;
 
 use super::blocking::on_disk;
 

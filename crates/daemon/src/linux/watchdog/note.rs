@@ -8,7 +8,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use nix::time::{ClockId, clock_gettime};
-use ringwright_stack::resource::WatchdogLease;
+use ringwright_node::unstable::manager::resource::WatchdogLease;
 use tokio::time::Instant;
 
 fn boot_id() -> String {

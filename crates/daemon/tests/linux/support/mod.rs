@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::process::Command;
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{Action, AttemptId, Operation};
 use ringwright_runtime::linux::Interfaces;
-use ringwright_stack::resource::{Action, AttemptId, Operation};
 use tokio::sync::watch::Receiver;
 use tokio::time::timeout;
 

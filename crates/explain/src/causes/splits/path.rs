@@ -2,8 +2,8 @@
 //!
 //! The simulated faults cut various sets of paths, permanently or for a while. In a capture, it shows as a node that never answers another.
 
-use ringwright_stack::NodeId;
 use ringwright_step::Implementation;
+use ringwright_totem::NodeId;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

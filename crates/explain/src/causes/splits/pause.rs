@@ -2,8 +2,8 @@
 //!
 //! In a capture, a paused node differs from one that was cut off by how it returns: it is still on its old ring.
 
-use ringwright_stack::NodeId;
 use ringwright_step::Implementation;
+use ringwright_totem::NodeId;
 
 use super::SplitCause;
 use crate::cause::{Advice, Cause};

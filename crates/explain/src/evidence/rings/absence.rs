@@ -4,7 +4,7 @@
 
 use std::iter;
 
-use ringwright_stack::{NodeId, RingId};
+use ringwright_totem::{NodeId, RingId};
 
 use super::{PARTITION_MIN, Partition, Rings, Visibility};
 use crate::evidence::fact::{FactKind, Position, ReturnState};

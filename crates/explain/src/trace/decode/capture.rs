@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use pcap_file::DataLink;
 use ringwright_conf::term::Failure;
-use ringwright_knet::Key;
+use ringwright_node::unstable::knet::Key;
 
 use super::datagram::Datagram;
 use super::frames::Frames;

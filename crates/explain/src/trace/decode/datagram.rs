@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_knet::Suite;
+use ringwright_node::unstable::knet::Suite;
 use ringwright_totem::NodeId;
 
 use super::link::Hop;

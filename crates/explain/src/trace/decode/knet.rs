@@ -14,9 +14,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf::term::Failure;
-use ringwright_knet::crypto::{BLOCK_LEN, KEY_LEN_MAX};
-use ringwright_knet::packet::{Body, Data, PING_LEN, Packet, Ping, Probe};
-use ringwright_knet::{DropReason, Hash, Inbox, Key, Opener, Received, Suite, compress};
+use ringwright_node::unstable::knet::crypto::{BLOCK_LEN, KEY_LEN_MAX};
+use ringwright_node::unstable::knet::packet::{Body, Data, PING_LEN, Packet, Ping, Probe};
+use ringwright_node::unstable::knet::{
+    DropReason, Hash, Inbox, Key, Opener, Received, Suite, compress,
+};
 use ringwright_totem::NodeId;
 use ringwright_totem::wire::{MAGIC, VERSION};
 

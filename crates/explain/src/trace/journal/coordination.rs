@@ -2,7 +2,7 @@
 //!
 //! The modules `input` and `event` delegate to it.
 
-use ringwright_stack::coordination::{
+use ringwright_node::unstable::coordination::{
     ClusterInput, Input, Output, ReplicaId, ReplicaInput, Report, replica,
 };
 

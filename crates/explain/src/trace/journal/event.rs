@@ -2,9 +2,10 @@
 //!
 //! The module `story` calls it for each output. The inputs are described in `input`.
 
-use ringwright_stack::group::{self, Process};
-use ringwright_stack::{Event, NodeId, Output, RingId, Target, ring};
+use ringwright_node::unstable::Output;
+use ringwright_totem::group::{self, Process};
 use ringwright_totem::wire::Frame;
+use ringwright_totem::{Event, NodeId, RingId, Target, ring};
 
 use super::entry::{Detail, EntryBody, Severity};
 use super::frame::{frame_name, other_name};

@@ -1,7 +1,7 @@
 //! Names the type and the sender of a datagram, for the entries about datagrams that a replayed node sends or receives.
 
-use ringwright_stack::NodeId;
-use ringwright_stack::manager::datagram_name;
+use ringwright_node::unstable::manager::datagram_name;
+use ringwright_totem::NodeId;
 use ringwright_totem::wire::Frame;
 
 /// Returns the type of a datagram that isn't a frame.

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ringwright_runtime::journal::{Continuation, Head, PartWriter, Record, part_with_records};
-use ringwright_stack::Instant;
+use ringwright_totem::Instant;
 
 use super::reader::PartReader;
 use super::replay::node_of;

@@ -3,8 +3,9 @@
 //! The module `story` calls it for each input. The outputs are described in `event`.
 
 use bytes::Bytes;
-use ringwright_stack::{Config, GroupName, Input, LinkHint, QuorumCall};
+use ringwright_node::unstable::{Config, Input};
 use ringwright_totem::wire::Frame;
+use ringwright_totem::{GroupName, LinkHint, QuorumCall};
 
 use super::entry::{Detail, EntryBody};
 use super::frame::{frame_name, frame_sender, other_name};

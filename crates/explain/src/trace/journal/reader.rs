@@ -6,11 +6,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::unstable::Input;
 use ringwright_runtime::journal::chain::{Chain, Found, take_varint};
 use ringwright_runtime::journal::delta::References;
 use ringwright_runtime::journal::opening::{Opening, decoded};
 use ringwright_runtime::journal::{Damage, Head, Record, kind};
-use ringwright_stack::{Input, Instant};
+use ringwright_totem::Instant;
 
 /// Reads the records of a part one by one.
 #[derive(Debug)]

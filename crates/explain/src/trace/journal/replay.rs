@@ -3,16 +3,16 @@
 //! At each checkpoint and snapshot the replayed node is compared with the recording, and differences are reported. The modules `story` and
 //! `timeline`, and `ringwright explain`, observe the replay through a callback.
 
-use std::fmt;
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 use bytes::Bytes;
+use ringwright_node::unstable::{Input, Node, Output};
 use ringwright_runtime::journal::opening::decoded;
 use ringwright_runtime::journal::{
     Checkpoint, Continuation, Damage, Digest, Head, HostEvent, JournalError, Record, Start, cbor,
 };
-use ringwright_stack::{Input, Instant, Node, Output};
+use ringwright_totem::Instant;
 
 use super::reader::{PartReader, TornEnd};
 

@@ -2,8 +2,8 @@
 //!
 //! The modules `input` and `event` delegate to it.
 
-use ringwright_stack::manager::{Change, Event, Input, Output};
-use ringwright_stack::resource::{Fencing, WatchdogLease};
+use ringwright_node::unstable::manager::resource::{Fencing, WatchdogLease};
+use ringwright_node::unstable::manager::{Change, Event, Input, Output};
 
 use super::entry::{Detail, EntryBody, Severity};
 

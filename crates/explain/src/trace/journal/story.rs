@@ -5,14 +5,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::replay::{Difference, Outcome, Position, ReplayEvent, ReplayStep, replay};
+use ringwright_node::unstable::Node;
 use ringwright_runtime::journal::{Checkpoint, HostEvent, Start};
-use ringwright_stack::Node;
 use serde_json::{Value, json};
 
 use super::entry::{Detail, Entry, EntryBody, Severity, local};
-use super::event::{ids, list};
-use super::{event, input};
+use super::event::{self, ids, list};
+use super::input;
+use super::replay::{Difference, Outcome, Position, ReplayEvent, ReplayStep, replay};
 
 /// Replays a journal's files, and passes an entry for each event to `each`, in order of time.
 ///

@@ -5,16 +5,17 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use super::replay::{ReplayEvent, ReplayStep, replay};
+use ringwright_node::unstable::{Input, Node, Output};
 use ringwright_runtime::journal::{HostEvent, Start};
-use ringwright_stack::ring::{self, Configuration, PhaseName};
-use ringwright_stack::{Event, Input, Instant, Node, NodeId, Output, QuorumCall};
 use ringwright_step::script::Store;
 use ringwright_step::timeline::Fault;
 use ringwright_step::{Incarnation, Record, RecordKind, Timeline};
+use ringwright_totem::ring::{self, Configuration, PhaseName};
+use ringwright_totem::{Event, Instant, NodeId, QuorumCall};
 
 use super::event::list;
 use super::input::describe_configuration;
+use super::replay::{ReplayEvent, ReplayStep, replay};
 use super::story::host_words;
 
 /// Clock of the host, in nanoseconds since 1970.

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::time::Duration;
 
-use ringwright_stack::resource::Lease;
+use ringwright_node::unstable::manager::resource::Lease;
 use tokio::time::Instant;
 use tracing::warn;
 

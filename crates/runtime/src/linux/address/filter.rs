@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ringwright_stack::resource::Lease;
+use ringwright_node::unstable::manager::resource::Lease;
 use tokio::time::Instant;
 
 use super::kernel::SetOutcome;

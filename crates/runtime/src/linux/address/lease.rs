@@ -7,7 +7,7 @@ use std::future::ready;
 use std::io;
 use std::sync::Arc;
 
-use ringwright_stack::resource::{Lease, Renewal};
+use ringwright_node::unstable::manager::resource::{Lease, Renewal};
 use tokio::time::{Instant, sleep, timeout_at};
 use tracing::warn;
 

@@ -6,8 +6,10 @@ use std::future::pending;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use ringwright_stack::NodeId;
-use ringwright_stack::resource::{Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal};
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal,
+};
+use ringwright_totem::NodeId;
 use tokio::time::{Instant, sleep_until};
 use tracing::{debug, warn};
 

@@ -13,7 +13,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::os::fd::OwnedFd;
 use std::time::Duration;
 
-use ringwright_stack::manager::RevocationNonce;
+use ringwright_node::unstable::manager::RevocationNonce;
 use sha2::{Digest, Sha512};
 use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;

@@ -11,8 +11,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultGenerator, FaultKind, swarm};
-use ringwright_stack::ring::FailureDetection;
-use ringwright_stack::{Instant, NodeId};
+use ringwright_totem::ring::FailureDetection;
+use ringwright_totem::{Instant, NodeId};
 
 use super::faults::{Network, starve};
 use super::{Plan, Service};

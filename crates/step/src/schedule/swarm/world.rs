@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use ringwright_stack::NodeId;
+use ringwright_totem::NodeId;
 
 use crate::Rng;
 use crate::schedule::conf;

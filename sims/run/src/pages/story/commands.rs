@@ -2,10 +2,10 @@
 //!
 //! For example, `crash 1` becomes "master1's daemon is killed". The modules `events` and `faults` use it.
 
-use ringwright_stack::NodeId;
 use ringwright_step::Timeline;
 use ringwright_step::script::{Link, QdeviceChange, ScriptCommand, Store, text};
 use ringwright_step::timeline::Fault;
+use ringwright_totem::NodeId;
 
 use super::period::{list, name};
 use super::words::implementation;

@@ -1,9 +1,9 @@
 //! Condenses the script commands of a timeline into the faults that a figure shows as flags.
 
-use ringwright_stack::NodeId;
 use ringwright_step::Timeline;
 use ringwright_step::script::{ScriptCommand, text};
 use ringwright_step::timeline::Fault;
+use ringwright_totem::NodeId;
 
 use super::commands::{command, format_nodes};
 use super::events::is_process_action;

@@ -10,7 +10,7 @@ use ringwright_conf::term::Failure;
 use ringwright_daemon::control::Request;
 use ringwright_daemon::control::client::{Connection, Control};
 use ringwright_daemon::control::report::{Change, GroupEvent, Payload, Sender};
-use ringwright_stack::PAYLOAD_MAX;
+use ringwright_totem::PAYLOAD_MAX;
 
 use super::Outcome;
 

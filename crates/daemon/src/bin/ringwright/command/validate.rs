@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ringwright_conf::term::Failure;
 use ringwright_daemon::linux::LinuxExecutor;
+use ringwright_node::unstable::manager::resource::{Action, AttemptId, ExitCode, Operation};
 use ringwright_runtime::Executor;
 use ringwright_runtime::linux::address::AddressSpec;
 use ringwright_scheduler::cib::agent::{Agent, Class};
@@ -21,7 +22,6 @@ use ringwright_scheduler::cib::primitive::{agent_of, base_id};
 use ringwright_scheduler::cib::{
     Attrs, Cib, Constraint, Expression, Primitive, Resource, Rule, near,
 };
-use ringwright_stack::resource::{Action, AttemptId, ExitCode, Operation};
 
 use crate::describe::describe;
 

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use ringwright_node::unstable::manager::UNPLUGGED_BAN;
 use ringwright_scheduler::cib::edit::node::{Switch, switch};
 use ringwright_scheduler::cib::edit::{
     EditError, EditResult, constraint, location, property, resource,
@@ -15,7 +16,6 @@ use ringwright_scheduler::cib::{
     Attrs, Cib, Constraint, INFINITY, Primitive, Resource, Score, TicketState,
 };
 use ringwright_scheduler::{Cause, Dates, MetaAttributes, NodeOverview, Reason, ResourceOverview};
-use ringwright_stack::manager::UNPLUGGED_BAN;
 
 use super::colocation::top_level;
 use super::graph::label;

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use ringwright_node::unstable::manager::resource::{FenceOperation, Fencing};
 use ringwright_scheduler::cib::agent::MetaData;
-use ringwright_stack::resource::{FenceOperation, Fencing};
 
 use super::hosts;
 

@@ -8,9 +8,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use ringwright_node::unstable::manager::resource::{
+    Execution, ExitCode, FenceOperation, Fencing, Outcome,
+};
 use ringwright_scheduler::cib::agent::MetaData;
 use ringwright_scheduler::cib::value::{Strictness, parse_duration};
-use ringwright_stack::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 use tokio::process::Command;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, timeout};

@@ -8,7 +8,9 @@ mod drop_in;
 
 use std::time::Duration;
 
-use ringwright_stack::resource::{Action, Execution, ExitCode, Operation, Outcome};
+use ringwright_node::unstable::manager::resource::{
+    Action, Execution, ExitCode, Operation, Outcome,
+};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 

@@ -4,9 +4,9 @@
 //! packets have the same length, except that the last may be shorter. That length isn't recorded, so it is found by trial.
 
 use bytes::Bytes;
-use ringwright_knet::crypto::BLOCK_LEN;
-use ringwright_knet::packet::{Body, PING_LEN, Packet, RelayedData};
-use ringwright_knet::{Cipher, Opener};
+use ringwright_node::unstable::knet::crypto::BLOCK_LEN;
+use ringwright_node::unstable::knet::packet::{Body, PING_LEN, Packet, RelayedData};
+use ringwright_node::unstable::knet::{Cipher, Opener};
 use ringwright_totem::wire::MAGIC;
 
 use super::decrypt_packet;
@@ -79,8 +79,8 @@ pub(super) fn split_encrypted(
 
 #[cfg(test)]
 mod tests {
-    use ringwright_knet::packet::{Data, Ping};
-    use ringwright_knet::{Credentials, Hash, Key, Slots, Suite};
+    use ringwright_node::unstable::knet::packet::{Data, Ping};
+    use ringwright_node::unstable::knet::{Credentials, Hash, Key, Slots, Suite};
 
     use super::*;
 

@@ -303,7 +303,7 @@ impl Gap {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use ringwright_knet::packet::Ping;
+    use ringwright_node::unstable::knet::packet::Ping;
 
     use super::*;
     use crate::trace::decode::datagram::Datagram;
@@ -332,7 +332,7 @@ mod tests {
                     payload: Bytes::new(),
                     carrier: Some(KnetHeader {
                         node: NodeId(from.into()),
-                        suite: ringwright_knet::Suite::CLEAR,
+                        suite: ringwright_node::unstable::knet::Suite::CLEAR,
                     }),
                 },
                 kind,

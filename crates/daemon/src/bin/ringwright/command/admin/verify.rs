@@ -7,10 +7,10 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::term::Failure;
+use ringwright_node::unstable::coordination::replica::format::backup::{MANIFEST_LEN, Manifest};
+use ringwright_node::unstable::coordination::replica::format::{FileKind, HEADER_LEN, log_file};
+use ringwright_node::unstable::coordination::replica::{LogCondition, SnapshotFile};
 use ringwright_runtime::control::admin::Step;
-use ringwright_stack::coordination::replica::format::backup::{MANIFEST_LEN, Manifest};
-use ringwright_stack::coordination::replica::format::{FileKind, HEADER_LEN, log_file};
-use ringwright_stack::coordination::replica::{LogCondition, SnapshotFile};
 use xxhash_rust::xxh3::Xxh3;
 
 /// A description of an intact file, or what is wrong with the file.

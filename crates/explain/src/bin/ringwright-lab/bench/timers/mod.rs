@@ -15,7 +15,7 @@ use ringwright_run::bench::file::{ConfFile, Program};
 use ringwright_run::bench::sample::count_interval;
 use ringwright_run::bench::table::seconds;
 use ringwright_run::bench::text::{list_item, paragraph};
-use ringwright_stack::ring::FailureDetection;
+use ringwright_totem::ring::FailureDetection;
 
 use evidence::Evidence;
 
