@@ -2,7 +2,7 @@
 //!
 //! They are recorded if [`Options::scores`](crate::Options::scores) is set, and `ringwright place --why` prints them.
 
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
 use core::fmt;
 
 use crate::cib::score::text;

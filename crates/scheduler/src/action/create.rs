@@ -6,6 +6,7 @@
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 
 use crate::arena::{ActionId, NodeId, RscId};
 use crate::cib::HistoryEntry;

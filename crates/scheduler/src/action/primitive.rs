@@ -3,6 +3,8 @@
 //! Every running primitive also gets an optional stop and start. Propagation makes them required if, for example, a resource that it
 //! depends on restarts.
 
+use alloc::vec::Vec;
+
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
 use crate::state::{

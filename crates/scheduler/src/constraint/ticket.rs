@@ -1,6 +1,8 @@
 //! Applies ticket constraints. A resource that needs a ticket is banned from all nodes while the ticket isn't granted, and `loss-policy`
 //! says what happens if it is already running.
 
+use alloc::vec::Vec;
+
 use crate::arena::RscId;
 use crate::cib::{self, Text};
 use crate::reason::Cause;

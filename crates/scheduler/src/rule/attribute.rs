@@ -1,5 +1,6 @@
 //! Evaluates the expressions that test a node attribute, such as `#uname eq n1` or `memory gt 4096`.
 
+use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use super::RuleContext;

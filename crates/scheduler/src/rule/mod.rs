@@ -7,6 +7,7 @@ pub(crate) mod date;
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 
 use crate::cib::{Attrs, Expression, NvSet, Rule, Text};
 use crate::release::Release;

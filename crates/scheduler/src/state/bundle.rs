@@ -6,6 +6,7 @@
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 
 use super::cluster::WorkingSet;
 use super::container::Layout;

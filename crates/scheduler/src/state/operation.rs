@@ -1,5 +1,7 @@
 //! Looks up the configured operations of a primitive, their meta attributes, and the reaction to their failure (`on-fail`).
 
+use alloc::string::String;
+
 use super::{Role, WorkingSet};
 use crate::arena::RscId;
 use crate::cib::value::{interval_ms, parse_bool};
