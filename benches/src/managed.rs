@@ -6,10 +6,11 @@ use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::Node;
 use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, Outcome, Renewal};
 use ringwright_node::unstable::manager::{self, Change, Manager, Settings};
-use ringwright_node::unstable::{Config, Input, Node, Output};
-use ringwright_totem::{Event, Instant, NodeId, Stable, Target};
+use ringwright_node::unstable::{Effect, Request, Setup};
+use ringwright_totem::{Config, Event, Input, Instant, NodeId, Output, Stable, Target};
 
 /// Nodes 1 to n, and resources that they share.
 pub struct ManagedCluster {
@@ -20,7 +21,7 @@ pub struct ManagedCluster {
     /// The resources that run on each node.
     held: Vec<BTreeSet<String>>,
     /// The inputs that wait to be delivered, each with the index of its node.
-    wire: VecDeque<(usize, Input)>,
+    wire: VecDeque<(usize, Request)>,
     /// The number of resources.
     resources: usize,
     /// The number of changes requested so far, which gives each an id.
@@ -77,8 +78,10 @@ impl ManagedCluster {
     fn start(&mut self, node: usize) {
         let count = u32::try_from(self.nodes.len()).expect("few");
         let me = u32::try_from(node + 1).expect("few");
-        let config = Config::new(me, 1..=count).with_resources(Some(Settings::default()));
-        let started = Node::new(config, Stable::default(), 0, self.now);
+        let setup = Setup::new(Config::new(me, 1..=count), Stable::default(), 0);
+        let started = setup
+            .with_resources(Some(Settings::default()))
+            .start(self.now);
         self.nodes[node] = Some(started.expect("a valid configuration"));
         self.handle_outputs(node);
         self.settle();
@@ -98,7 +101,7 @@ impl ManagedCluster {
         let id = self.changes;
         self.answered = None;
         let begun = thread_cpu_time();
-        self.input(0, Input::Resource(manager::Input::Change { id, change }));
+        self.input(0, Request::Resource(manager::Input::Change { id, change }));
         self.settle();
         while self.answered.is_none() {
             self.advance_to_next_timeout();
@@ -140,7 +143,7 @@ impl ManagedCluster {
             node: None,
         };
         let begun = thread_cpu_time();
-        self.input(0, Input::Resource(manager::Input::Change { id, change }));
+        self.input(0, Request::Resource(manager::Input::Change { id, change }));
         self.settle();
         self.wait_until_idle();
         let nodes = u32::try_from(self.nodes.len()).expect("few");
@@ -155,7 +158,7 @@ impl ManagedCluster {
         let is_idle = |node: &Node| {
             let is_whole =
                 |m: &Manager| m.is_quorate() && m.is_idle() && m.members().len() == living;
-            node.manager().is_some_and(is_whole)
+            node.stack().manager().is_some_and(is_whole)
         };
         while !self.nodes.iter().flatten().all(is_idle) {
             self.advance_to_next_timeout();
@@ -175,19 +178,24 @@ impl ManagedCluster {
         self.settle();
     }
 
-    fn input(&mut self, node: usize, input: Input) {
+    fn input(&mut self, node: usize, input: impl Into<Request>) {
         if let Some(it) = &mut self.nodes[node] {
-            it.handle_input(self.now, input).expect("valid input");
+            it.handle_request(self.now, input).expect("valid input");
             self.handle_outputs(node);
         }
     }
 
     fn handle_outputs(&mut self, node: usize) {
         while let Some(output) = self.nodes[node].as_mut().and_then(Node::poll_output) {
-            match output {
-                Output::Transmit { to, bytes } => self.transmit(node, to, &bytes),
-                Output::Event(Event::Regular(_)) => self.ring = Some(thread_cpu_time()),
-                Output::Resource(request) => self.manage(node, *request),
+            let ringwright_node::Output::Unstable(effect) = output else {
+                continue;
+            };
+            match effect {
+                Effect::Ring(Output::Transmit { to, bytes }) => self.transmit(node, to, &bytes),
+                Effect::Ring(Output::Event(Event::Regular(_))) => {
+                    self.ring = Some(thread_cpu_time())
+                }
+                Effect::Resource(request) => self.manage(node, *request),
                 _ => {}
             }
         }
@@ -199,7 +207,7 @@ impl ManagedCluster {
             Target::All => true,
             Target::Node(NodeId(to)) => to as usize == other + 1,
         });
-        let datagrams = heard.map(|other| (other, Input::Datagram(bytes.clone())));
+        let datagrams = heard.map(|other| (other, Input::Datagram(bytes.clone()).into()));
         self.wire.extend(datagrams);
     }
 
@@ -227,7 +235,7 @@ impl ManagedCluster {
             }
             _ => return,
         };
-        self.wire.push_back((node, Input::Resource(answer)));
+        self.wire.push_back((node, Request::Resource(answer)));
     }
 
     fn act(&mut self, node: usize, action: &Action) -> Outcome {

@@ -1,14 +1,16 @@
 //! Messages from before a node's restart are ignored after it.
 
-use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Effect, Setup};
 use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::{Commit, CommitEntry, Frame, Header, Join};
-use ringwright_totem::{Instant, NodeId, RingId, Stable};
+use ringwright_totem::{Config, Input, Instant, NodeId, Output, RingId, Stable};
 
 /// Returns a node that has filled in its entry in the commit token of a ring of two, and the token that it forwarded.
 fn committed() -> (Node, Commit) {
     let (other, me) = (NodeId(1), NodeId(2));
-    let mut node = Node::new(Config::new(2, 1..=2), Stable::default(), 7, Instant::ZERO)
+    let mut node = Setup::new(Config::new(2, 1..=2), Stable::default(), 7)
+        .start(Instant::ZERO)
         .expect("a valid configuration");
     feed(
         &mut node,
@@ -39,7 +41,9 @@ fn committed() -> (Node, Commit) {
     );
     assert_eq!(phase(&node), PhaseName::Commit);
     let sent = std::iter::from_fn(|| node.poll_output()).filter_map(|output| match output {
-        Output::Transmit { bytes, .. } => Frame::decode(&bytes).ok(),
+        ringwright_node::Output::Unstable(Effect::Ring(Output::Transmit { bytes, .. })) => {
+            Frame::decode(&bytes).ok()
+        }
         _ => None,
     });
     let commits: Vec<Commit> = sent
@@ -55,12 +59,12 @@ fn committed() -> (Node, Commit) {
 }
 
 fn feed(node: &mut Node, frame: &Frame) {
-    node.handle_input(Instant::ZERO, Input::Datagram(frame.encode()))
+    node.handle_request(Instant::ZERO, Input::Datagram(frame.encode()))
         .expect("datagrams are never refused");
 }
 
 fn phase(node: &Node) -> PhaseName {
-    node.engine().ring().phase()
+    node.stack().engine().ring().phase()
 }
 
 #[test]
@@ -77,5 +81,5 @@ fn a_token_with_an_outdated_entry_is_ignored() {
     token.members[1].1.ring_id = RingId::new(NodeId(1), 4);
     feed(&mut node, &Frame::Commit(token));
     assert_eq!(phase(&node), PhaseName::Commit);
-    assert_eq!(node.engine().ring().stats().implausible, 1);
+    assert_eq!(node.stack().engine().ring().stats().implausible, 1);
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
-use ringwright_node::unstable::NodeEntry;
 use ringwright_node::unstable::knet::{self, LinkOptions, Mode, compress};
-use ringwright_totem::{NET_MTU_DEFAULT, NET_MTU_RANGE, NodeId};
+use ringwright_totem::{NET_MTU_DEFAULT, NET_MTU_RANGE, NodeEntry, NodeId};
 
 use crate::{Config, Link, LinkMode, LinkProtocol, Provider, Transport};
 
@@ -113,7 +112,7 @@ fn check_compression(config: &Config) -> Result<(), ConfError> {
 /// # Errors
 ///
 /// Fails if the quorum provider is not supported, or if `netmtu` is out of range.
-pub fn node(config: &Config, me: NodeId) -> Result<ringwright_node::unstable::Config, ConfError> {
+pub fn node(config: &Config, me: NodeId) -> Result<ringwright_totem::Config, ConfError> {
     let quorum = match config.quorum.provider {
         None => None,
         Some(Provider::Votequorum) => Some(config.quorum_options()),
@@ -128,7 +127,7 @@ pub fn node(config: &Config, me: NodeId) -> Result<ringwright_node::unstable::Co
         })
     };
     let nodes = config.nodes.iter().filter_map(entry);
-    Ok(ringwright_node::unstable::Config::new(me.0, nodes)
+    Ok(ringwright_totem::Config::new(me.0, nodes)
         .with_timing(config.totem.timing.clone())
         .with_net_mtu(net_mtu(config)?)
         .with_config_version(config.totem.config_version)

@@ -33,7 +33,7 @@ fn encode(message: &Message) -> Vec<u8> {
 
 /// Answers other members while the node runs.
 pub(super) async fn answer(handle: &NodeHandle, file: &ConfigFile) {
-    let started = |node: &ringwright_node::unstable::Node| node.engine().is_synchronised();
+    let started = |node: &ringwright_node::unstable::Stack| node.engine().is_synchronised();
     while handle.until(started).await.is_ok() {
         let Ok(mut session) = handle.join(GROUP).await else {
             return;

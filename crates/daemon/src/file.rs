@@ -8,10 +8,10 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::{Config, Diagnostic, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
-use ringwright_node::unstable::{Cmap, Node as Core, NodeEntry};
+use ringwright_node::unstable::{Cmap, Stack};
 use ringwright_runtime::from_conf::{self, ConfError, Settings};
 use ringwright_runtime::{LinkStatus, Network, NodeHandle, RequestError, private_files};
-use ringwright_totem::NodeId;
+use ringwright_totem::{NodeEntry, NodeId};
 use tracing::{error, info};
 
 use super::answers::links;
@@ -238,7 +238,7 @@ impl ConfigFile {
         if self.network.borrow().has_same_key(new) {
             return Ok(());
         }
-        let members = |node: &Core| node.engine().ring().members().len();
+        let members = |node: &Stack| node.engine().ring().members().len();
         if handle.query(members).await.unwrap_or(0) < 2 {
             return Ok(());
         }
@@ -290,7 +290,7 @@ impl ConfigFile {
     ) -> Result<CheckedFile, String> {
         let name = &config.file;
         let listed: Vec<_> = config.nodes.iter().filter_map(|node| node.id).collect();
-        let is_removed = move |node: &Core| {
+        let is_removed = move |node: &Stack| {
             let members = node.engine().ring().members();
             members.len() < 2 || members.iter().any(|member| listed.contains(member))
         };
@@ -312,7 +312,7 @@ async fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
 
 /// Returns true if all members of the ring run ringwright's resource manager.
 async fn runs_ringwright(handle: &NodeHandle) -> bool {
-    let all_do = |node: &Core| {
+    let all_do = |node: &Stack| {
         let ring = node.engine().ring().members();
         node.manager()
             .is_some_and(|manager| manager.members() == ring)
@@ -322,12 +322,9 @@ async fn runs_ringwright(handle: &NodeHandle) -> bool {
 
 /// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them on its own, it would split off. It might
 /// then be quorate alone, start their resources, and have them fenced.
-async fn missing_members(
-    handle: &NodeHandle,
-    new: &ringwright_node::unstable::Config,
-) -> Vec<String> {
+async fn missing_members(handle: &NodeHandle, new: &ringwright_totem::Config) -> Vec<String> {
     let listed: Vec<_> = new.nodes().iter().map(|entry| entry.id).collect();
-    let missing = move |node: &Core| {
+    let missing = move |node: &Stack| {
         let members = node.engine().ring().members().iter();
         let missing = members.filter(|id| node.engine().is_synchronised() && !listed.contains(id));
         let names = missing.map(|id| {
@@ -341,12 +338,9 @@ async fn missing_members(
 }
 
 /// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that address may move to another machine.
-async fn check_floating(
-    handle: &NodeHandle,
-    new: &ringwright_node::unstable::Config,
-) -> Result<(), String> {
+async fn check_floating(handle: &NodeHandle, new: &ringwright_totem::Config) -> Result<(), String> {
     let new = new.clone();
-    let taken = move |node: &Core| node.manager().map(|manager| manager.conflicts(&new));
+    let taken = move |node: &Stack| node.manager().map(|manager| manager.conflicts(&new));
     // Before the node has started, it knows no resources.
     let taken = handle.query(taken).await.ok().flatten().unwrap_or_default();
     if taken.is_empty() {

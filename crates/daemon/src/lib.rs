@@ -43,7 +43,7 @@ use ringwright_node::unstable::manager;
 use ringwright_runtime::journal::Journal;
 use ringwright_runtime::linux::address::{self, Expiry};
 use ringwright_runtime::linux::{Interfaces, Privileges};
-use ringwright_runtime::{Driver, Ended, FileStore, StartError};
+use ringwright_runtime::{Ended, FileStore, Launch, NodeThread, StartError};
 use ringwright_totem::ConfigError;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -271,10 +271,7 @@ async fn run_node(
     let hosts = nodes.filter_map(|node| Some((node.id, *node.links.first()?)));
     let hosts = hosts.collect();
     let expiry = probe_lease_expiry();
-    let (node, transport) = (
-        with_resources(settings.node, expiry, watchdog.as_deref()),
-        settings.transport,
-    );
+    let resources = manager_settings(expiry, watchdog.as_deref());
     let executor = LinuxExecutor::new(
         commands::paths(&options.control),
         Addresses::BuiltIn(expiry),
@@ -282,7 +279,10 @@ async fn run_node(
     .with_hosts(hosts)
     .with_watchdog(watchdog.clone());
     let journal = open_journal(options);
-    let handle = Driver::start_recorded(node, seed(), transport, store, address, executor, journal)
+    let handle = Launch::with_resources(settings.node, seed(), store, resources, executor, None)
+        // The daemon's main thread is the node's own.
+        .map(|launch| launch.with_journal(journal).on(NodeThread::of_caller()))
+        .and_then(|launch| launch.start(settings.transport, address))
         .inspect_err(|_| watchdog.iter().for_each(|it| it.disarm()))
         .map_err(|error| start_failure(&error))?;
     let feeder = watchdog
@@ -325,14 +325,10 @@ fn probe_lease_expiry() -> Expiry {
     expiry
 }
 
-/// Adds the settings of the resource manager.
-fn with_resources(
-    node: ringwright_node::unstable::Config,
-    expiry: Expiry,
-    watchdog: Option<&Watchdog>,
-) -> ringwright_node::unstable::Config {
+/// Returns the settings of the resource manager.
+fn manager_settings(expiry: Expiry, watchdog: Option<&Watchdog>) -> manager::Settings {
     let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH);
-    let settings = manager::Settings::default()
+    manager::Settings::default()
         .with_unix_at_zero(since_1970.map_or(0, |time| time.as_secs()))
         .with_exact_leases(expiry == Expiry::Exact)
         .with_secret(if expiry == Expiry::Exact {
@@ -342,8 +338,7 @@ fn with_resources(
         })
         .with_jobs(agents_max())
         .with_watchdog(watchdog.filter(|it| it.can_fence()).map(Watchdog::timeout))
-        .with_watchdog_lease(watchdog.and_then(Watchdog::lease));
-    node.with_resources(Some(settings))
+        .with_watchdog_lease(watchdog.and_then(Watchdog::lease))
 }
 
 /// Returns a random secret, from which the nonces are derived that let other members revoke this node's leases. All zeros disables

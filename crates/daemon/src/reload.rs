@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ringwright_conf::Config;
-use ringwright_node::unstable::Node as Core;
+use ringwright_node::unstable::Stack;
 use ringwright_runtime::NodeHandle;
 use ringwright_totem::cmap::Value as CmapValue;
 use ringwright_totem::quorum::Options;
@@ -111,7 +111,7 @@ async fn apply(daemon: &Daemon, on_all: bool) -> Result<ReloadResult, String> {
 }
 
 /// Returns the members of the ring with their votes.
-fn votes(node: &Core) -> impl Iterator<Item = (NodeId, u32)> {
+fn votes(node: &Stack) -> impl Iterator<Item = (NodeId, u32)> {
     let quorum = node.engine().quorum().into_iter();
     quorum.flat_map(|quorum| {
         let voters = quorum.voters();
@@ -125,7 +125,7 @@ const OTHER_REMOVED_NODES_WAIT: Duration = Duration::from_secs(3);
 /// Sets this node's votes to 0 and lowers the expected votes, before it leaves for good. Otherwise the remaining nodes might briefly lose
 /// quorum and stop all resources, if another node is down or is removed too.
 async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
-    let majority = |node: &Core| {
+    let majority = |node: &Stack| {
         node.config()
             .quorum()
             .is_some_and(|options: &Options| options.exclusivity().is_plain())
@@ -137,12 +137,12 @@ async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
     let listed: BTreeSet<NodeId> = options.nodes.iter().map(|(id, _)| *id).collect();
     let me = handle.me();
     // One node at a time: the quorum may survive the removal of one node's votes, but not of several.
-    let others_have_left = move |node: &Core| {
+    let others_have_left = move |node: &Stack| {
         let mut before = votes(node).filter(|(id, _)| *id < me && !listed.contains(id));
         before.all(|(_, votes)| votes == 0)
     };
     let _ = timeout(OTHER_REMOVED_NODES_WAIT, handle.until(others_have_left)).await;
-    let votes_left = move |node: &Core| {
+    let votes_left = move |node: &Stack| {
         let others = votes(node).filter(|(id, _)| *id != me);
         others.map(|(_, votes)| votes).sum::<u32>()
     };

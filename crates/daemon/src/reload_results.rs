@@ -121,7 +121,7 @@ pub(crate) async fn collect<T>(
 
 /// Returns the other members that run ringwright and are still in the nodelist, with their names.
 pub(crate) fn other_ringwright_members(
-    node: &ringwright_node::unstable::Node,
+    node: &ringwright_node::unstable::Stack,
 ) -> BTreeMap<NodeId, String> {
     let config = node.config();
     let members = node.manager().map_or(&[][..], Manager::members);

@@ -218,7 +218,7 @@ impl Daemon {
 
     /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in time.
     async fn has_ring_soon(&self) -> bool {
-        let in_ring = |node: &ringwright_node::unstable::Node| node.engine().is_synchronised();
+        let in_ring = |node: &ringwright_node::unstable::Stack| node.engine().is_synchronised();
         let outage = self
             .handle
             .query(|node| node.config().timing().patient().outage());
@@ -233,7 +233,7 @@ impl Daemon {
     pub(crate) async fn refresh_map(&self) {
         let runtime = self
             .handle
-            .query(ringwright_node::unstable::Node::cmap)
+            .query(ringwright_node::unstable::Stack::cmap)
             .await;
         let mut keys = runtime.unwrap_or_default();
         keys.extend(self.file.keys());
@@ -244,7 +244,7 @@ impl Daemon {
     pub(crate) async fn refresh_stats(&self) {
         let runtime = self
             .handle
-            .query(ringwright_node::unstable::Node::cmap_stats)
+            .query(ringwright_node::unstable::Stack::cmap_stats)
             .await;
         let mut keys = runtime.unwrap_or_default();
         let measured = self.handle.statistics().await.unwrap_or_default();
@@ -384,7 +384,7 @@ impl Daemon {
 
     async fn status(&self, wait_members: Option<usize>) -> Answer<Status> {
         if let Some(wanted) = wait_members {
-            let holds = move |node: &ringwright_node::unstable::Node| {
+            let holds = move |node: &ringwright_node::unstable::Stack| {
                 node.engine().is_synchronised() && node.engine().ring().members().len() == wanted
             };
             if let Err(refused) = self.handle.until(holds).await {
@@ -428,7 +428,7 @@ impl Daemon {
 
     async fn resources(&self, wait_members: Option<usize>) -> Answer<Resources> {
         if let Some(wanted) = wait_members {
-            let holds = move |node: &ringwright_node::unstable::Node| {
+            let holds = move |node: &ringwright_node::unstable::Stack| {
                 node.manager().is_none_or(|manager| {
                     let idle = manager.is_settled() && manager.is_idle();
                     idle && (wanted == 0 || manager.members().len() == wanted)
@@ -448,7 +448,7 @@ impl Daemon {
     /// Queries the resource manager.
     async fn query_manager<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&ringwright_node::unstable::Node, &Manager) -> T + Send + 'static,
+        ask: impl FnOnce(&ringwright_node::unstable::Stack, &Manager) -> T + Send + 'static,
     ) -> Answer<T> {
         let asked = self
             .handle

@@ -120,10 +120,9 @@ mod tests {
 
     use bytes::Bytes;
     use ringwright_node::unstable::manager::Settings;
-    use ringwright_node::unstable::{Config, NodeEntry};
     use ringwright_runtime::linux::{Carrier, Link};
-    use ringwright_runtime::{Batch, Driver, MemoryStore, NoExecutor, Socket, Transport};
-    use ringwright_totem::{LinkHint, Target};
+    use ringwright_runtime::{Batch, Launch, MemoryStore, NoExecutor, Socket, Transport};
+    use ringwright_totem::{Config, LinkHint, NodeEntry, Target};
 
     use super::*;
 
@@ -138,10 +137,6 @@ mod tests {
         }
 
         fn reconfigure(&mut self, _: &Config, _: Option<&mut Self>) {}
-
-        fn needs_callers_runtime(&self) -> bool {
-            true
-        }
     }
 
     impl Socket for Nowhere {
@@ -166,10 +161,16 @@ mod tests {
             name: "n1".into(),
             ..1.into()
         };
-        let config = Config::new(1, [entry]).with_resources(Some(Settings::default()));
+        let config = Config::new(1, [entry]);
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-        let node = Driver::start_with(config, 1, Nowhere, store, address, NoExecutor).unwrap();
-        node.until(ringwright_node::unstable::Node::is_quorate)
+        let node = Launch::with_resources(config, 1, store, Settings::default(), NoExecutor, None)
+            .and_then(|launch| {
+                launch
+                    .on(ringwright_runtime::NodeThread::of_caller())
+                    .start(Nowhere, address)
+            })
+            .unwrap();
+        node.until(ringwright_node::unstable::Stack::is_quorate)
             .await
             .unwrap();
         node.set_conservative_timeouts(is_patient).await.unwrap();

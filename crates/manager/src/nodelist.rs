@@ -40,3 +40,19 @@ impl Nodelist {
         self.quorum = quorum;
     }
 }
+
+impl From<&ringwright_totem::Config> for Nodelist {
+    fn from(config: &ringwright_totem::Config) -> Self {
+        let mut list = Self::default();
+        for node in config.nodes() {
+            let links = node.links.iter().copied();
+            let addresses = links.chain(node.address.parse().ok());
+            list.add(node.id, &node.cib_name(), addresses);
+        }
+        list.set_quorum(match config.quorum() {
+            Some(options) => options.exclusivity(),
+            None => Exclusivity::without_provider(config.nodes().iter().map(|node| node.id)),
+        });
+        list
+    }
+}

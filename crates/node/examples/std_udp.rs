@@ -11,11 +11,11 @@ use std::io::{self, Write};
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{SyncSender, sync_channel};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 use std::thread;
-use std::time::{Duration, Instant, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
-use ringwright_node::{Config, Event, Input, Node, Outcome, Output, Resource, Task};
+use ringwright_node::{Config, Event, Input, Instant, Node, Outcome, Output, Resource, Task};
 
 /// What the other threads tell the node's loop.
 enum News {
@@ -30,7 +30,7 @@ struct Worker {
     /// The fencing token, while the worker is started.
     token: Option<u64>,
     /// The end of its lease.
-    until: Duration,
+    until: Instant,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -50,7 +50,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let stored = fs::exists(state)?.then(|| fs::read(state)).transpose()?;
     let mut seed = [0; 32];
     getrandom::fill(&mut seed)?;
-    let node = Node::new(&config, stored.as_deref(), seed, UNIX_EPOCH.elapsed()?)?;
+    let node = Node::new(
+        &config,
+        stored.as_deref(),
+        seed,
+        Instant::ZERO,
+        UNIX_EPOCH.elapsed()?,
+    )?;
     run(
         node,
         &UdpSocket::bind(peers[me as usize - 1])?,
@@ -60,32 +66,37 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Runs the node until it has left. This loop never waits for the disk or the worker.
 fn run(mut node: Node, socket: &UdpSocket, state: &Path) -> Result<(), Box<dyn Error>> {
-    let (start, (sender, news)) = (Instant::now(), sync_channel(1024));
-    let worker = spawn_worker(start);
+    let (sender, news) = sync_channel(1024);
+    let worker = spawn_worker();
     spawn_readers(socket.try_clone()?, sender.clone());
     loop {
         while let Some(output) = node.poll_output() {
             match output {
-                Output::Transmit { to, bytes } => _ = socket.send_to(&bytes, to),
+                Output::Transmit(datagram) => _ = socket.send_to(&datagram.bytes, datagram.to),
                 Output::Store(bytes) => spawn_writer(state.into(), bytes, sender.clone()),
                 Output::Lease { until, .. } => worker.lock().unwrap().until = until,
                 Output::Run { id, task, .. } => {
                     let outcome = carry_out(&task, &mut worker.lock().unwrap());
-                    node.handle_input(start.elapsed(), Input::Done { id, outcome })?;
+                    node.handle_input(now(), Input::Done { id, outcome })?;
                 }
                 Output::Event(Event::Log(line)) => eprintln!("{line}"),
                 Output::Event(event) => println!("{event:?}"),
                 Output::Left => return Ok(()),
+                Output::Ping(_) | Output::Drain | Output::Unstable(_) => {}
             }
         }
-        let deadline = node.poll_timeout().unwrap_or(Duration::MAX);
-        let mut next = news.recv_timeout(deadline.saturating_sub(start.elapsed()));
+        let deadline = node.poll_timeout().unwrap_or(Instant::MAX);
+        let mut next = news.recv_timeout(deadline.since(now()));
         let input = match &mut next {
-            Ok(News::Datagram(from, bytes)) => Input::Datagram { from: *from, bytes },
+            Ok(News::Datagram(from, bytes)) => Input::Datagram {
+                link: 0,
+                from: *from,
+                bytes,
+            },
             Ok(News::Stored) => Input::Stored,
             Ok(News::Line(line)) => match line.as_str() {
                 "standby" | "online" => Input::Standby(line == "standby"),
-                "leave" => Input::Leave,
+                "leave" => Input::Shutdown,
                 "why" => {
                     println!("{}", node.why("worker").ok_or("there is no worker")?);
                     continue;
@@ -94,14 +105,20 @@ fn run(mut node: Node, socket: &UdpSocket, state: &Path) -> Result<(), Box<dyn E
             },
             Err(_) => Input::Timeout,
         };
-        if let Err(error) = node.handle_input(start.elapsed(), input) {
+        if let Err(error) = node.handle_input(now(), input) {
             eprintln!("refused: {error}");
         }
         // Timers must also run while datagrams arrive without a pause.
-        if node.poll_timeout().is_some_and(|at| at <= start.elapsed()) {
-            node.handle_input(start.elapsed(), Input::Timeout)?;
+        if node.poll_timeout().is_some_and(|at| at <= now()) {
+            node.handle_input(now(), Input::Timeout)?;
         }
     }
+}
+
+/// Reads the node's clock, which begins at the first call.
+fn now() -> Instant {
+    static ORIGIN: LazyLock<std::time::Instant> = LazyLock::new(std::time::Instant::now);
+    Instant::ZERO + ORIGIN.elapsed()
 }
 
 fn carry_out(task: &Task, worker: &mut Worker) -> Outcome {
@@ -116,14 +133,14 @@ fn carry_out(task: &Task, worker: &mut Worker) -> Outcome {
 }
 
 /// Starts the worker's thread. It checks its lease before each action, so it stops in time even if the loop hangs.
-fn spawn_worker(start: Instant) -> Arc<Mutex<Worker>> {
+fn spawn_worker() -> Arc<Mutex<Worker>> {
     let worker = Arc::<Mutex<Worker>>::default();
     let shared = worker.clone();
     thread::spawn(move || {
         loop {
             let Worker { token, until } = *shared.lock().unwrap();
             if let Some(token) = token
-                && start.elapsed() < until
+                && now() < until
             {
                 println!("working with token {token}");
             }

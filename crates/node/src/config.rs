@@ -6,10 +6,16 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
-use ringwright_totem::ring::timing::TimingKeys;
+use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{self as totem, NodeId};
 
-use crate::Quorum;
-use crate::knet::{Credentials, Key, Suite};
+use crate::knet::{self, Credentials, Key, Suite};
+use crate::links::LinkSettings;
+use crate::quorum::{self, Quorum};
+
+/// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't forbid fragmentation, so the node can't
+/// search for the path's MTU.
+const MTU: u16 = 1280;
 
 /// The description of a cluster, for one of its nodes. Apart from that node's id, it must be the same on all nodes.
 /// [`Node::new`](crate::Node::new) checks it.
@@ -28,6 +34,8 @@ pub struct Config {
     pub(crate) timing: TimingKeys,
     /// See [`Config::group`].
     pub(crate) group: Option<String>,
+    /// See [`Config::icmp_pings`].
+    pub(crate) has_pings: bool,
     /// The resources and their constraints.
     #[cfg(feature = "resources")]
     pub(crate) declaration: crate::resources::Declaration,
@@ -72,6 +80,7 @@ impl Config {
             quorum: None,
             timing: TimingKeys::default(),
             group: None,
+            has_pings: false,
             #[cfg(feature = "resources")]
             declaration: crate::resources::Declaration::default(),
         }
@@ -123,6 +132,14 @@ impl Config {
         self
     }
 
+    /// Declares that the program carries out [`Output::Ping`](crate::Output::Ping), for which it
+    /// may need privileges. A host's kernel then answers for a paused process, which so stays in
+    /// the ring for longer. By default, the nodes ping each other through their own sockets.
+    pub fn icmp_pings(mut self) -> Self {
+        self.has_pings = true;
+        self
+    }
+
     /// Adds a resource, for which the node asks the program to run [`Task`](crate::Task)s.
     #[cfg(feature = "resources")]
     pub fn resource(mut self, resource: crate::Resource) -> Self {
@@ -145,15 +162,31 @@ impl Config {
         self
     }
 
-    pub(crate) fn credentials(&self) -> Result<Credentials, StartError> {
-        Ok(Credentials {
-            suite: Suite::SECAUTH,
-            key: self.key.clone().map_err(StartError::Invalid)?,
-        })
+    /// Checks the peers, the timers and the rule for quorum, and returns the ring's configuration.
+    pub(crate) fn ring(&self) -> Result<totem::Config, StartError> {
+        let ids = self.ids().map_err(StartError::Invalid)?;
+        let timing = Timing::resolve(&self.timing, ids.len()).map_err(StartError::invalid)?;
+        let (votes, _) = quorum::resolve(self.quorum, &ids).map_err(StartError::Invalid)?;
+        Ok(totem::Config::new(self.me, ids)
+            .with_timing(timing)
+            .with_quorum(Some(votes)))
+    }
+
+    /// Checks the key, and returns the settings of the links.
+    pub(crate) fn links(&self, timing: &Timing) -> Result<LinkSettings, StartError> {
+        let mut paths = knet::Config::new(NodeId(self.me), timing.token()).with_mtu(MTU);
+        for (id, address) in self.peers.iter().filter(|(id, _)| *id != self.me) {
+            paths = paths.with_path(NodeId(*id), 0, *address);
+        }
+        let (suite, key) = (
+            Suite::SECAUTH,
+            self.key.clone().map_err(StartError::Invalid)?,
+        );
+        Ok(LinkSettings::new(paths, Some(Credentials { suite, key })))
     }
 
     /// Checks the peers, and returns their ids.
-    pub(crate) fn ids(&self) -> Result<Vec<u32>, String> {
+    fn ids(&self) -> Result<Vec<u32>, String> {
         for (index, (id, address)) in self.peers.iter().enumerate() {
             if address.ip().is_unspecified() || address.port() == 0 {
                 return Err(format!("node {id} can't be reached at {address}"));

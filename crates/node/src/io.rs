@@ -1,12 +1,16 @@
 //! The inputs and outputs of a [`Node`](crate::Node), each with its contract.
 
-use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_totem::{Instant, NodeId};
+
+use crate::event::Event;
+use crate::knet::PacketType;
+use crate::stack::Effect;
 
 /// Something that has happened, or that the program wants.
 #[derive(Debug)]
@@ -14,6 +18,9 @@ use bytes::Bytes;
 pub enum Input<'a> {
     /// A datagram has arrived on the node's UDP socket. It may have up to 65,536 bytes. A foreign, damaged or repeated datagram is dropped.
     Datagram {
+        /// The number of the redundant link whose socket has received the datagram. A
+        /// [`Config`](crate::Config) has only link 0.
+        link: u8,
         /// The sender's address.
         from: SocketAddr,
         /// The datagram. It is decrypted in place, so its content is lost.
@@ -21,6 +28,8 @@ pub enum Input<'a> {
     },
     /// The time from [`Node::poll_timeout`](crate::Node::poll_timeout) has come. An early or repeated timeout does no harm.
     Timeout,
+    /// The host of this node has answered an [`Output::Ping`].
+    Pong(NodeId),
     /// The bytes of the last [`Output::Store`] are durable.
     Stored,
     /// A task from [`Output::Run`] has ended.
@@ -36,19 +45,14 @@ pub enum Input<'a> {
     Standby(bool),
     /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease. Keep running the loop until
     /// [`Output::Left`], which may wait for [`Input::Stored`] and [`Input::Done`].
-    Leave,
+    Shutdown,
 }
 
 /// Something that the program has to do. This enum is exhaustive on purpose: a program that skipped an output would be unsafe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send a datagram from the node's UDP socket. If that fails, drop the datagram; the node repeats what it needs.
-    Transmit {
-        /// The peer's address.
-        to: SocketAddr,
-        /// The encrypted datagram.
-        bytes: Bytes,
-    },
+    Transmit(Transmit),
     /// Replace the stored state by these bytes, atomically and durably, and then pass [`Input::Stored`]. Give the stored bytes to
     /// [`Node::new`](crate::Node::new) at the next start.
     ///
@@ -70,19 +74,42 @@ pub enum Output {
     /// time with the clock before each action.
     ///
     /// This output precedes each [`Task::Start`], and is repeated several times a second. The time may also move back, and the new time
-    /// must be in force before the next output is carried out. It is zero once the resource has lost its right to run, and `Duration::MAX`
+    /// must be in force before the next output is carried out. It is `Instant::ZERO` once the resource has lost its right to run, and `Instant::MAX`
     /// for a running resource that isn't leased.
     Lease {
         /// The resource's name.
         resource: String,
         /// The end of the lease, on the clock that [`Node::handle_input`](crate::Node::handle_input) is given.
-        until: Duration,
+        until: Instant,
     },
+    /// Send an ICMP echo request to the host of this node, and pass [`Input::Pong`] if it answers.
+    /// Only a node with [`Config::icmp_pings`](crate::Config::icmp_pings) asks for that.
+    Ping(NodeId),
+    /// The datagrams that wait in the socket are outdated, for example after a pause of the
+    /// process. Discarding them saves work, but the program may ignore this output.
+    Drain,
     /// News for the program, which needs no answer.
     Event(Event),
-    /// The node has left the ring, after [`Input::Leave`] or on an order from a corosync node. All leases have ended. This is the last
+    /// The node has left the ring, after [`Input::Shutdown`] or on an order from a corosync node. All leases have ended. This is the last
     /// output.
     Left,
+    /// An output for ringwright's own daemon and simulators. A node from
+    /// [`Node::new`](crate::Node::new) returns none.
+    Unstable(Effect),
+}
+
+/// An encrypted datagram to send.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Transmit {
+    /// The peer's address.
+    pub to: SocketAddr,
+    /// The datagram. With a [`Config`](crate::Config), it fits into an IP packet of 1,280 bytes.
+    pub bytes: Bytes,
+    /// The number of the redundant link whose socket has to send the datagram. A
+    /// [`Config`](crate::Config) has only link 0.
+    pub link: u8,
+    /// The type of knet's packet, by which the daemon counts failed sends.
+    pub(crate) kind: PacketType,
 }
 
 /// The id of a task, which is unique for its node.
@@ -128,31 +155,6 @@ pub enum Outcome {
     NotRunning,
     /// The task has failed. The first line of the text is shown on all nodes.
     Failed(String),
-}
-
-/// News from a node.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Event {
-    /// The members or the quorum have changed.
-    Members(Members),
-    /// A resource has started or stopped on some node, or the nodes on standby have changed.
-    #[cfg(feature = "resources")]
-    Placement(crate::Placement),
-    /// An event of the [process group](crate::Config::group).
-    Group(crate::group::Event),
-    /// A line for the log. Its wording may change in any release.
-    Log(String),
-}
-
-/// The nodes of the present ring.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Members {
-    /// The ids of the nodes, including this node; empty before the first ring.
-    pub present: BTreeSet<u32>,
-    /// True if these nodes have [quorum](crate::Quorum).
-    pub is_quorate: bool,
 }
 
 /// Why a node refuses an input. The input has no effect.

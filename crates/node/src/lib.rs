@@ -29,6 +29,8 @@ extern crate std;
 
 mod config;
 mod coordination;
+mod direct;
+mod event;
 pub mod group;
 mod io;
 mod knet;
@@ -43,8 +45,11 @@ mod stored;
 pub mod unstable;
 
 pub use config::{Config, StartError};
-pub use io::{Event, Input, InputError, Members, Outcome, Output, Task, TaskId};
+pub use event::{Event, Members};
+pub use io::{Input, InputError, Outcome, Output, Task, TaskId, Transmit};
 pub use node::Node;
 pub use quorum::Quorum;
 #[cfg(feature = "resources")]
 pub use resources::{Constraint, Explanation, INFINITY, Placement, Resource};
+#[doc(inline)]
+pub use ringwright_totem::{Instant, NodeId};

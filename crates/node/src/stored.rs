@@ -1,4 +1,6 @@
-//! The format of [`Output::Store`](crate::Output::Store). Numbers are little-endian. All formats keep the first two fields.
+//! The writes of [`Output::Store`](crate::Output::Store), and their format.
+//!
+//! Numbers are little-endian. All formats keep the first two fields.
 //!
 //! ```text
 //! 0  XXH3 of the rest (8)   8  format (4)   12  node id (4)   16  ring sequence (8)   24  the resource configuration, as text
@@ -9,10 +11,68 @@ use alloc::vec::Vec;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::StartError;
+use crate::config::StartError;
+use crate::stack::Request;
 
 /// The version of the format.
 const FORMAT: u32 = 1;
+
+/// Turns what the ring and the resource manager want stored into one write at a time.
+#[derive(Debug)]
+pub(crate) struct Storage {
+    /// The newest state to store.
+    pub(crate) state: StoredState,
+    /// The write that the caller is carrying out.
+    writing: Option<Write>,
+    /// The write that follows, if `state` has changed since.
+    next: Option<Write>,
+}
+
+/// What waits for one write of the stored state.
+#[derive(Debug, Default)]
+pub(crate) struct Write {
+    /// True if the ring must not go on before the write has ended.
+    pub(crate) blocks_ring: bool,
+    /// The answer for the ring, if the write preallocates ring sequence numbers.
+    pub(crate) for_ring: Option<Request>,
+    /// The answer for the resource manager, if the write has a new configuration.
+    pub(crate) for_manager: Option<Request>,
+}
+
+impl Storage {
+    pub(crate) fn new(state: StoredState) -> Self {
+        Self {
+            state,
+            writing: None,
+            next: None,
+        }
+    }
+
+    /// Returns the write that will have the present state.
+    pub(crate) fn next_write(&mut self) -> &mut Write {
+        self.next.get_or_insert_default()
+    }
+
+    /// Returns the bytes of the next write, if there is one and the caller has ended the last one.
+    pub(crate) fn begin_write(&mut self, me: u32) -> Option<Vec<u8>> {
+        self.writing = Some(self.next.take_if(|_| self.writing.is_none())?);
+        Some(self.state.encode(me))
+    }
+
+    /// Returns the write that the caller was carrying out, if any.
+    pub(crate) fn end_write(&mut self) -> Option<Write> {
+        self.writing.take()
+    }
+
+    /// Returns true while the ring waits for the disk. It then behaves like a paused process: it
+    /// gets no datagrams, and its outputs wait.
+    pub(crate) fn blocks_ring(&self) -> bool {
+        self.writing
+            .iter()
+            .chain(&self.next)
+            .any(|write| write.blocks_ring)
+    }
+}
 
 /// What a node keeps across restarts.
 #[derive(Debug, Default, PartialEq, Eq)]

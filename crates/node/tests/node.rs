@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringwright_node::{
-    Config, Constraint, Event, INFINITY, Input, InputError, Node, Outcome, Output, Quorum,
-    Resource, Task, group,
+    Config, Constraint, Event, INFINITY, Input, InputError, Instant, Node, Outcome, Output, Quorum,
+    Resource, Task, Transmit, group,
 };
 
 /// The length of a step of the simulation, and the latency of a datagram.
@@ -26,8 +26,6 @@ fn config(me: u32, count: u32) -> Config {
 /// A process with a node and the resource `worker`.
 struct Process {
     node: Node,
-    /// When the process started, on the cluster's clock.
-    started: Duration,
     /// The end of the worker's lease, on the cluster's clock.
     until: Duration,
     /// True between a start and a stop.
@@ -86,12 +84,12 @@ impl Cluster {
             &config(me, count),
             self.disks.get(&me).map(Vec::as_slice),
             seed,
+            Instant::ZERO + self.now,
             self.now,
         )
         .unwrap();
         let process = Process {
             node,
-            started: self.now,
             until: Duration::ZERO,
             is_started: false,
             writing: None,
@@ -103,9 +101,7 @@ impl Cluster {
 
     fn input(&mut self, me: u32, input: Input<'_>) -> Result<(), InputError> {
         let process = self.processes.get_mut(&me).unwrap();
-        process
-            .node
-            .handle_input(self.now.saturating_sub(process.started), input)
+        process.node.handle_input(Instant::ZERO + self.now, input)
     }
 
     fn holder(&self) -> Option<u32> {
@@ -129,6 +125,7 @@ impl Cluster {
                     self.input(
                         me,
                         Input::Datagram {
+                            link: 0,
                             from: address(*from),
                             bytes,
                         },
@@ -140,7 +137,7 @@ impl Cluster {
             let is_due = process
                 .node
                 .poll_timeout()
-                .is_some_and(|at| process.started + at <= self.now);
+                .is_some_and(|at| at <= Instant::ZERO + self.now);
             if let Some(bytes) = process.writing.take_if(|_| !self.stuck_disks.contains(&me)) {
                 self.disks.insert(me, bytes);
                 self.input(me, Input::Stored).unwrap();
@@ -158,12 +155,12 @@ impl Cluster {
             && let Some(output) = process.node.poll_output()
         {
             match output {
-                Output::Transmit { to, bytes } => {
+                Output::Transmit(Transmit { to, bytes, .. }) => {
                     assert!(bytes.len() <= 1280 && !bytes.windows(6).any(|it| it == b"worker"));
                     self.network.push((me, to, bytes.into()));
                 }
                 Output::Store(bytes) => assert_eq!(process.writing.replace(bytes), None),
-                Output::Lease { until, .. } => process.until = process.started + until,
+                Output::Lease { until, .. } => process.until = until.since(Instant::ZERO),
                 Output::Run { .. } if self.hanging.contains(&me) => {}
                 Output::Run { id, task, .. } => {
                     let was_started = std::mem::replace(
@@ -197,6 +194,8 @@ impl Cluster {
                     process.messages.push(payload.len());
                 }
                 Output::Event(event) => println!("{:?} {me}: {event:?}", self.now),
+                Output::Drain => {}
+                Output::Ping(_) | Output::Unstable(_) => panic!("{output:?}"),
                 Output::Left => assert!(!self.processes.remove(&me).unwrap().is_started),
             }
         }
@@ -252,7 +251,7 @@ fn the_worker_moves_within_about_one_lease_after_a_cut_or_a_kill() {
 #[test]
 fn standby_and_leaving_wait_for_no_lease() {
     let mut cluster = Cluster::of_three();
-    for input in [Input::Standby(true), Input::Leave] {
+    for input in [Input::Standby(true), Input::Shutdown] {
         let (_, time) = cluster.fail_over(|it, old| it.input(old, input).unwrap());
         assert!(time < Duration::from_millis(200), "{time:?}");
     }
@@ -304,7 +303,7 @@ fn messages_have_one_order_and_mistakes_are_refused() {
             .get_mut(&1)
             .unwrap()
             .node
-            .handle_input(STEP, Input::Leave),
+            .handle_input(Instant::ZERO + STEP, Input::Shutdown),
         Err(InputError::TimeWentBack)
     );
     for (me, len) in [(1, 100_000), (2, 0), (3, 5), (1, 6)] {
@@ -390,7 +389,7 @@ fn an_invalid_declaration_is_refused_by_name() {
         (three().key("short"), "the key has 5 bytes"),
         (config(4, 3), "this is node 4"),
     ] {
-        let error = Node::new(&config, None, [0; 32], Duration::ZERO)
+        let error = Node::new(&config, None, [0; 32], Instant::ZERO, Duration::ZERO)
             .map(drop)
             .unwrap_err()
             .to_string();
@@ -403,11 +402,14 @@ fn a_clock_may_jump_by_centuries_but_not_overflow() {
     let mut cluster = Cluster::of_three();
     let node = &mut cluster.processes.get_mut(&1).unwrap().node;
     assert_eq!(
-        node.handle_input(Duration::MAX, Input::Timeout),
+        node.handle_input(Instant::MAX, Input::Timeout),
         Err(InputError::TimeTooLarge)
     );
     assert_eq!(
-        node.handle_input(Duration::from_hours(499 * 365 * 24), Input::Timeout),
+        node.handle_input(
+            Instant::ZERO + Duration::from_hours(499 * 365 * 24),
+            Input::Timeout
+        ),
         Ok(())
     );
 }
@@ -426,7 +428,14 @@ fn a_node_that_restarts_at_once_is_seen_to_leave_and_to_join() {
 #[test]
 fn a_node_without_stored_state_reuses_no_ring_ids() {
     let first_write = |seed| {
-        let mut node = Node::new(&config(1, 3), None, [seed; 32], Duration::ZERO).unwrap();
+        let mut node = Node::new(
+            &config(1, 3),
+            None,
+            [seed; 32],
+            Instant::ZERO,
+            Duration::ZERO,
+        )
+        .unwrap();
         let stored = std::iter::from_fn(|| node.poll_output()).find_map(|output| match output {
             Output::Store(bytes) => Some(bytes),
             _ => None,

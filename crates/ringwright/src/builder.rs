@@ -12,16 +12,16 @@ use std::time::Duration;
 use ringwright_map::VecMap;
 use ringwright_node::Quorum;
 use ringwright_node::unstable::knet::NODES_MAX;
-use ringwright_node::unstable::{Config, quorum};
+use ringwright_node::unstable::quorum;
 use ringwright_replica::cluster::Profile;
 use ringwright_runtime::{
-    BoundKnet, BoxFuture, Driver, FileStore, MemoryStore, NodeThread, StartError, Store, host,
+    BoundKnet, BoxFuture, FileStore, Launch, MemoryStore, NodeThread, StartError, Store, host,
     observer,
 };
-use ringwright_totem::NodeId;
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::FailureDetection;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{Config, NodeId};
 use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
@@ -104,15 +104,10 @@ impl EventLoop {
         }
         // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
         let address = watch::channel(true).1;
-        Driver::start_on(
-            self.thread,
-            config,
-            host::unique(),
-            transport,
-            store,
-            address,
-        )
-        .map(Node::new)
+        Launch::new(config, host::unique(), store)?
+            .on(self.thread)
+            .start(transport, address)
+            .map(Node::new)
     }
 }
 

@@ -8,7 +8,7 @@ use std::ops::ControlFlow::{self, Break};
 use std::task::{Context, Poll};
 
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::coordination::{
     ClusterInput, Coordinator, Input, Output, ReplicaId, ReplicaInput, Start,
 };
@@ -190,7 +190,7 @@ impl CoordinationRunner for Coordination {
         self.taken.extend(arrived.take(REQUESTS_MAX));
     }
 
-    fn next_input(&mut self, node: &Node) -> Option<Input> {
+    fn next_input(&mut self, node: &Stack) -> Option<Input> {
         if self.inputs.is_empty() {
             self.handle_requests(node.coordinator());
         }
@@ -199,7 +199,7 @@ impl CoordinationRunner for Coordination {
             .inspect(|input| self.fed = InputKind::of(input))
     }
 
-    fn on_fed(&mut self, result: Result<(), Rejected>, node: &Node) {
+    fn on_fed(&mut self, result: Result<(), Rejected>, node: &Stack) {
         let (fed, core) = (self.fed, node.coordinator());
         if let InputKind::Open(id) | InputKind::Commands(id) | InputKind::Replica(id) = fed {
             self.touched.insert(id);
@@ -229,7 +229,7 @@ impl CoordinationRunner for Coordination {
         }
     }
 
-    fn on_output(&mut self, output: Output, node: &Node) {
+    fn on_output(&mut self, output: Output, node: &Stack) {
         let core = node.coordinator().expect("the output is the coordinator's");
         match output {
             Output::Replica(id, output) => {
@@ -264,7 +264,7 @@ impl CoordinationRunner for Coordination {
         }
     }
 
-    fn flush(&mut self, node: &Node) {
+    fn flush(&mut self, node: &Stack) {
         let core = node.coordinator();
         while let Some(id) = self.touched.pop_first() {
             if let Some((hosted, core)) = self.replicas.get_mut(&id).zip(core) {

@@ -17,7 +17,7 @@
 use std::path::Path;
 
 use ringwright_runtime::from_conf::{self, Settings};
-use ringwright_runtime::{Driver, FileStore, Network, Reader, host};
+use ringwright_runtime::{FileStore, Launch, Network, Reader, host};
 use ringwright_totem::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
@@ -86,7 +86,8 @@ impl Conf {
             .map_err(|error| BuildError::Store(state_dir.clone(), error))?;
         // The address isn't monitored: binding is retried until it succeeds.
         let address = watch::channel(true).1;
-        let runtime = Driver::start(node, host::unique(), transport.clone(), store, address);
+        let runtime = Launch::new(node, host::unique(), store)
+            .and_then(|launch| launch.start(transport.clone(), address));
         let runtime = runtime.map_err(|error| BuildError::of_start(error, state_dir))?;
         Ok(Peer {
             events: runtime.events(),

@@ -17,14 +17,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Config;
-use ringwright_node::unstable::coordination::{ClusterInput, Topic, View};
+use ringwright_node::unstable::Topic;
+use ringwright_node::unstable::coordination::{ClusterInput, View};
 use ringwright_node::unstable::knet::{self, Credentials, LinkStatus, NODES_MAX};
 use ringwright_replica::Identity;
 use ringwright_replica::format::FORMAT;
 use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{NodeId, quorum};
+use ringwright_totem::{Config, NodeId, quorum};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, sleep_until};

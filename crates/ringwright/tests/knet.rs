@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use ringwright_node::unstable::Config;
 use ringwright_node::unstable::knet::{Config as Links, Credentials, Key, Suite};
-use ringwright_runtime::{Driver, Knet, MemoryStore, NodeHandle};
-use ringwright_totem::NodeId;
+use ringwright_runtime::{Knet, Launch, MemoryStore, NodeHandle};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
+use ringwright_totem::{Config, NodeId};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -53,10 +52,11 @@ fn start(test: u8, me: u8) -> (NodeHandle, Present) {
         .map(|(ip, sender)| (*ip, sender.subscribe()))
         .collect();
     let address = knet.monitor_addresses(move |ip| watched[&ip].clone());
-    let config = Config::new(me.into(), 1..=3)
+    let config = Config::new(u32::from(me), 1..=3)
         .with_timing(timing)
         .with_net_mtu(65446);
-    let node = Driver::start(config, 7, knet, MemoryStore::default(), address);
+    let node = Launch::new(config, 7, MemoryStore::default())
+        .and_then(|launch| launch.start(knet, address));
     (node.unwrap(), present)
 }
 

@@ -9,13 +9,15 @@ use std::task::{Context, Waker};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use ringwright_node::unstable::{Config, Node as Core, NodeEntry};
+use ringwright_node::unstable::Stack;
 use ringwright_runtime::{
-    Batch, Counters, Driver, Ended, MemoryStore, NodeEvent, NodeHandle, RequestError, SendError,
-    SessionEnded, Socket, Transport,
+    Batch, Counters, Ended, Launch, MemoryStore, NodeEvent, NodeHandle, NodeThread, RequestError,
+    SendError, SessionEnded, Socket, Transport,
 };
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{LinkHint, NodeId, PAYLOAD_MAX, QuorumCall, Rejected, Target, group};
+use ringwright_totem::{
+    Config, LinkHint, NodeEntry, NodeId, PAYLOAD_MAX, QuorumCall, Rejected, Target, group,
+};
 use tokio::net::UdpSocket;
 use tokio::sync::{Notify, watch};
 use tokio::task::coop::consume_budget;
@@ -84,7 +86,9 @@ async fn three_nodes_deliver_the_same_order_by_multicast() {
         let cluster = LoopbackCluster::of_test(12);
         let start = |me| {
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-            Driver::start(cluster.config(me), 7, cluster.multicast(me), store, address).unwrap()
+            Launch::new(cluster.config(me), 7, store)
+                .and_then(|launch| launch.start(cluster.multicast(me), address))
+                .unwrap()
         };
         see_the_same(&[1, 2, 3].map(start)).await;
     })
@@ -200,7 +204,9 @@ async fn a_failed_socket_loses_no_message() {
             fail: Arc::clone(&fail),
         };
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-        let three = Driver::start(cluster.config(3), 7, flaky, store, address).unwrap();
+        let three = Launch::new(cluster.config(3), 7, store)
+            .and_then(|launch| launch.start(flaky, address))
+            .unwrap();
         let (one, _two) = (cluster.start(1), cluster.start(2));
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
         let mut far = one.join(group()).await.unwrap();
@@ -251,7 +257,7 @@ async fn a_session_that_does_not_read_is_removed() {
             unsent,
             Err(SendError::Ended(SessionEnded::TooSlow))
         ));
-        let is_removed = |node: &Core| node.engine().groups().members(&group()).count() == 1;
+        let is_removed = |node: &Stack| node.engine().groups().members(&group()).count() == 1;
         node.until(is_removed).await.unwrap();
     })
     .await;
@@ -318,7 +324,9 @@ async fn senders_wait_while_the_queue_is_full() {
                 is_blocked,
             };
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-            Driver::start(config, 7, transport, store, address).unwrap()
+            Launch::new(config, 7, store)
+                .and_then(|launch| launch.start(transport, address))
+                .unwrap()
         };
         let (node, _two) = (start(1, is_blocked), start(2, watch::channel(false).1));
         node.until(in_ring_of(&[1, 2])).await.unwrap();
@@ -381,7 +389,8 @@ fn listed(cluster: &LoopbackCluster, me: u8, nodes: u8) -> Config {
         links: vec![cluster.address(id)],
         ..u32::from(id).into()
     };
-    Config::new(me.into(), (1..=nodes).map(entry)).with_timing(cluster.config(me).timing().clone())
+    Config::new(u32::from(me), (1..=nodes).map(entry))
+        .with_timing(cluster.config(me).timing().clone())
 }
 
 #[tokio::test]
@@ -396,7 +405,9 @@ async fn a_node_can_be_added_to_the_nodelist() {
             let config = listed(&cluster, me, nodes);
             udp.reconfigure(&config, None);
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-            Driver::start(config, 7, udp, store, address).unwrap()
+            Launch::new(config, 7, store)
+                .and_then(|launch| launch.start(udp, address))
+                .unwrap()
         };
         let old = [start(1, 2), start(2, 2)];
         for node in &old {
@@ -437,7 +448,7 @@ async fn an_operators_call_is_answered() {
             "{refused:?}"
         );
         node.quorum_call(QuorumCall::SetExpected(1)).await.unwrap();
-        node.until(Core::is_quorate).await.unwrap();
+        node.until(Stack::is_quorate).await.unwrap();
     })
     .await;
 }
@@ -579,10 +590,6 @@ impl Transport for Flooded {
     }
 
     fn reconfigure(&mut self, _: &Config, _: Option<&mut Self>) {}
-
-    fn needs_callers_runtime(&self) -> bool {
-        true
-    }
 }
 
 impl Socket for Flooded {
@@ -612,7 +619,13 @@ impl Socket for Flooded {
 async fn a_flooded_node_can_leave() {
     let config = LoopbackCluster::of_test(15).config(1);
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-    let node = Driver::start(config, 7, Flooded::default(), store, address).unwrap();
+    let node = Launch::new(config, 7, store)
+        .and_then(|launch| {
+            launch
+                .on(NodeThread::of_caller())
+                .start(Flooded::default(), address)
+        })
+        .unwrap();
     node.until(|node| node.ring_id().seq > 0).await.unwrap();
     assert!(matches!(node.leave().await, Ended::Left));
 }
@@ -626,7 +639,13 @@ async fn a_busy_loop_yields_after_each_long_turn() {
         cost: Duration::from_millis(1),
         ..Flooded::default()
     };
-    let _node = Driver::start(config, 7, flood.clone(), store, address).unwrap();
+    let _node = Launch::new(config, 7, store)
+        .and_then(|launch| {
+            launch
+                .on(NodeThread::of_caller())
+                .start(flood.clone(), address)
+        })
+        .unwrap();
     let mut total = 0;
     while total < 200 {
         yield_now().await;

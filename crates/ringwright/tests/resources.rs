@@ -7,12 +7,14 @@ use ringwright_node::unstable::manager::resource::{
     Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal,
 };
 use ringwright_node::unstable::manager::{Change, ChangeError, Event, Settings};
-use ringwright_runtime::{Driver, Executor, MemoryStore, NodeHandle, RequestError, Store};
+use ringwright_runtime::{
+    Executor, Launch, MemoryStore, NodeHandle, NodeThread, RequestError, Store,
+};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
-use crate::common::{Disk, LoopbackCluster, OnCallersRuntime, TIME_LIMIT};
+use crate::common::{Disk, LoopbackCluster, TIME_LIMIT};
 
 /// The resources held on each node, and until when: simulates kernels that outlive the processes.
 #[derive(Clone, Default)]
@@ -102,13 +104,15 @@ fn start(cluster: &LoopbackCluster, agent: Agent) -> NodeHandle {
 
 fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> NodeHandle {
     let me = agent.node;
-    let config = cluster.config(me).with_resources(Some(Settings::default()));
+    let config = cluster.config(me);
     let address = watch::channel(true).1;
-    Driver::start_with(config, 7, cluster.network(me), store, address, agent).unwrap()
+    Launch::with_resources(config, 7, store, Settings::default(), agent, None)
+        .and_then(|launch| launch.start(cluster.network(me), address))
+        .unwrap()
 }
 
 async fn agree(node: &NodeHandle, members: usize) {
-    let agreed = move |node: &ringwright_node::unstable::Node| {
+    let agreed = move |node: &ringwright_node::unstable::Stack| {
         let manager = node.manager().unwrap();
         manager.is_quorate() && manager.is_idle() && manager.members().len() == members
     };
@@ -117,7 +121,7 @@ async fn agree(node: &NodeHandle, members: usize) {
 
 /// Waits until the resource has been started on a node.
 async fn started(node: &NodeHandle, at: u32) {
-    let runs = move |node: &ringwright_node::unstable::Node| {
+    let runs = move |node: &ringwright_node::unstable::Stack| {
         let nodes = &node.manager().unwrap().shared().nodes;
         let status = nodes.iter().find(|(id, _)| id.0 == at);
         status.is_some_and(|(_, status)| status.possibly_held().any(|held| held == "ip"))
@@ -138,12 +142,17 @@ fn an_address_moves_from_a_dead_node() {
             kernels: kernels.clone(),
             hangs: None,
         };
-        let config = cluster.config(me).with_resources(Some(Settings::default()));
-        let (transport, address) = (
-            OnCallersRuntime(cluster.network(me)),
-            watch::channel(true).1,
-        );
-        let node = Driver::start_with(config, 7, transport, MemoryStore::default(), address, agent);
+        let config = cluster.config(me);
+        let (transport, address) = (cluster.network(me), watch::channel(true).1);
+        let node = Launch::with_resources(
+            config,
+            7,
+            MemoryStore::default(),
+            Settings::default(),
+            agent,
+            None,
+        )
+        .and_then(|launch| launch.on(NodeThread::of_caller()).start(transport, address));
         nodes.push(node.unwrap());
     }
     let [first, second, third] = runtimes;
@@ -202,7 +211,7 @@ async fn a_hanging_start_fails_over() {
             }
         }
         started(&nodes[1], 2).await;
-        let failed = |node: &ringwright_node::unstable::Node| {
+        let failed = |node: &ringwright_node::unstable::Stack| {
             let shared = node.manager().unwrap().shared();
             let one = shared.nodes.values().next().unwrap();
             one.attributes.get("fail-count-ip#start_0").cloned()
@@ -236,7 +245,7 @@ async fn a_change_needs_a_quorum() {
         let two = start(&cluster, agent(2));
         agree(&two, 2).await;
         let version = two.change(configuration("20s")).await.unwrap();
-        let stored = |node: &ringwright_node::unstable::Node| {
+        let stored = |node: &ringwright_node::unstable::Stack| {
             node.manager().unwrap().shared().config.version()
         };
         assert!(one.query(stored).await.unwrap() >= version);

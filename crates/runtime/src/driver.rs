@@ -18,9 +18,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::unstable::coordination::Topic;
-use ringwright_node::unstable::{Config, Input, Node as Core, manager};
-use ringwright_totem::{Instant, LinkHint, Rejected, Stable, Target};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Request, Setup, Topic, manager};
+use ringwright_totem::{Input, Instant, LinkHint, Rejected, Target};
 use tokio::sync::{mpsc, watch};
 use tokio::task::yield_now;
 use tokio::time;
@@ -35,7 +35,7 @@ use crate::request::{Condition, Control, Inbox, SessionRequest};
 use crate::sessions::{SessionDropped, Sessions};
 use crate::store::SharedStore;
 use crate::{Batch, Counters, Ended, Socket, Transport};
-pub use start::StartError;
+pub use start::{Launch, StartError};
 use storing::StableSaver;
 pub use thread::NodeThread;
 
@@ -49,18 +49,14 @@ const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 /// loop that always finds a deadline due, as between the bursts of a snapshot, would receive nothing, and would lose its leases.
 const WORK_TIME_MAX: Duration = Duration::from_millis(1);
 
-/// The event loop around a node. See [`Driver::start`].
-pub struct Driver<T: Transport> {
+/// The event loop around a node. See [`Launch`].
+pub(crate) struct Driver<T: Transport> {
     /// The node's clock.
     clock: Clock,
-    /// The node's only source of randomness.
-    seed: u64,
-    /// Initial configuration; `None` once the node has started, as it then keeps its own.
-    config: Option<Config>,
-    /// The state that the store had at the start.
-    stable: Stable,
+    /// The parts of the node; `None` once the node has started.
+    setup: Option<Setup>,
     /// The sans-IO node; `None` until the first socket is bound.
-    node: Option<Core>,
+    node: Option<Node>,
     /// Creates sockets.
     transport: T,
     /// Wakes the loop at the node's next deadline.
@@ -161,6 +157,7 @@ impl<T: Transport> Driver<T> {
         }
         self.saver.finish().await;
         self.log.end();
+        self.record_requests();
         if let Some(journal) = &mut self.journal {
             let settled = !matches!(ended, Ended::Store(_));
             journal.end(self.clock.now(), &ended.to_string(), settled);
@@ -200,7 +197,7 @@ impl<T: Transport> Driver<T> {
             self.check_conditions();
             self.sessions.flush();
             if let Some(node) = &self.node {
-                self.log.ring_counters(node.engine().ring().stats());
+                self.log.ring_counters(node.stack().engine().ring().stats());
             }
             self.log.summarize();
             work_time += woken_at.elapsed();
@@ -240,7 +237,7 @@ impl<T: Transport> Driver<T> {
     }
 
     fn deadline(&self) -> Option<time::Instant> {
-        let node = self.node.as_ref().and_then(Core::poll_timeout);
+        let node = self.node.as_ref().and_then(Node::poll_timeout);
         let node = node.map(|at| self.clock.at(at));
         [node, self.bind_at].into_iter().flatten().min()
     }
@@ -266,7 +263,7 @@ impl<T: Transport> Driver<T> {
                     self.on_address(usable);
                 }
             }
-            Wakeup::Resources(Some(answer)) => self.input(Input::Resource(answer)),
+            Wakeup::Resources(Some(answer)) => self.input(Request::Resource(answer)),
             Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
@@ -337,13 +334,12 @@ impl<T: Transport> Driver<T> {
 
     /// Creates the sans-IO node, if this is the first time that a socket was bound.
     fn start_node(&mut self) -> Result<(), Ended> {
-        if let Some(config) = self.config.take() {
+        if let Some(setup) = self.setup.take() {
             let now = self.clock.now();
             if let Some(journal) = &mut self.journal {
-                journal.start(now, &config, self.stable, self.seed);
+                journal.start(now, &setup);
             }
-            let node = Core::new(config, self.stable, self.seed, now);
-            self.node = Some(node.map_err(Ended::Config)?);
+            self.node = Some(setup.start(now).map_err(Ended::Config)?);
         }
         Ok(())
     }
@@ -375,7 +371,7 @@ impl<T: Transport> Driver<T> {
     }
 
     async fn handle_timeout(&mut self) -> Result<(), Ended> {
-        let due = self.node.as_ref().and_then(Core::poll_timeout);
+        let due = self.node.as_ref().and_then(Node::poll_timeout);
         if due.is_some_and(|at| at <= self.clock.now()) {
             self.input(Input::Timeout);
             self.handle_outputs().await?;
@@ -385,39 +381,43 @@ impl<T: Transport> Driver<T> {
 
     async fn handle_program_inputs(&mut self) -> Result<(), Ended> {
         while let Some((resources, node)) = self.resources.as_mut().zip(self.node.as_ref())
-            && let Some(input) = resources.program_input(self.clock, node)
+            && let Some(input) = resources.program_input(self.clock, node.stack())
         {
-            self.input(Input::Resource(input));
+            self.input(Request::Resource(input));
             self.handle_outputs().await?;
         }
         Ok(())
     }
 
     /// Feeds the node an input that can't be refused.
-    fn input(&mut self, input: Input) {
+    fn input(&mut self, input: impl Into<Request>) {
         if let Some(answer) = self.feed(input) {
             answer.expect("only requests are refused");
         }
     }
 
     /// Feeds an input to the node and the journal; `None` before the node has started.
-    fn feed(&mut self, input: Input) -> Option<Result<(), Rejected>> {
+    fn feed(&mut self, input: impl Into<Request>) -> Option<Result<(), Rejected>> {
         self.feed_at(self.clock.now(), input)
     }
 
-    fn feed_at(&mut self, now: Instant, input: Input) -> Option<Result<(), Rejected>> {
-        let node = self.node.as_mut()?;
-        let Some(journal) = &mut self.journal else {
-            return Some(node.handle_input(now, input));
-        };
-        journal.begin_input(now, &input);
-        let answer = node.handle_input(now, input);
-        journal.end_input(answer.is_ok());
-        Some(answer)
+    fn feed_at(&mut self, now: Instant, input: impl Into<Request>) -> Option<Result<(), Rejected>> {
+        Some(self.node.as_mut()?.handle_request(now, input))
+    }
+
+    /// Passes the node's new requests to the journal. This precedes any other record, because the
+    /// times in a journal never go back.
+    fn record_requests(&mut self) {
+        for (at, request) in self.node.iter_mut().flat_map(Node::take_recorded) {
+            if let Some(journal) = &mut self.journal {
+                journal.input(at, &request);
+            }
+        }
     }
 
     /// Records a host event in the journal.
     fn record_host_event(&mut self, event: impl FnOnce() -> HostEvent) {
+        self.record_requests();
         if let Some(journal) = &mut self.journal {
             journal.host(self.clock.now(), &event());
         }
@@ -426,13 +426,24 @@ impl<T: Transport> Driver<T> {
     /// Lets the journal begin its next part. That is only possible between two turns of the loop, when all of the node's outputs have been
     /// handled.
     fn settle_journal(&mut self) {
+        self.record_requests();
+        if self.journal.is_none() {
+            return;
+        }
         let counters = self.counters();
         if let Some(journal) = &mut self.journal {
-            journal.end_turn(self.node.as_ref(), counters);
+            journal.end_turn(self.node.as_ref().map(Node::stack), counters);
             if journal.is_dead() {
                 self.journal = None;
             }
         }
+    }
+}
+
+/// If the node has panicked, the journal still gets the request that has caused the panic.
+impl<T: Transport> Drop for Driver<T> {
+    fn drop(&mut self) {
+        self.record_requests();
     }
 }
 

@@ -21,7 +21,7 @@ pub use ringwright_conf::settings::{ConfError, links_of, node, unsupported};
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The node's configuration.
-    pub node: ringwright_node::unstable::Config,
+    pub node: ringwright_totem::Config,
     /// The node's transport.
     pub transport: Network,
     /// The node's address on its first link.

@@ -8,9 +8,11 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use bytes::Bytes;
 #[cfg(feature = "resources")]
 use ringwright_node::unstable::manager::ChangeError;
-use ringwright_node::unstable::{Config, Input, Node as Core};
+use ringwright_node::unstable::{Request, Stack};
 use ringwright_totem::group::Process;
-use ringwright_totem::{Event, GroupName, Instant, KillReason, NodeId, QuorumCall, Rejected};
+use ringwright_totem::{
+    Config, Event, GroupName, Input, Instant, KillReason, NodeId, QuorumCall, Rejected,
+};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::clock::Clock;
@@ -204,10 +206,10 @@ impl NodeHandle {
     /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
     pub async fn query<T: Send + 'static>(
         &self,
-        ask: impl FnOnce(&Core) -> T + Send + 'static,
+        ask: impl FnOnce(&Stack) -> T + Send + 'static,
     ) -> Result<T, RequestError> {
         let (reply, answer) = oneshot::channel();
-        let query = move |node: Option<&Core>| {
+        let query = move |node: Option<&Stack>| {
             // The caller may be gone.
             let _ = reply.send(node.map(ask));
         };
@@ -222,11 +224,11 @@ impl NodeHandle {
     /// [`RequestError::Ended`] if the node has ended.
     pub async fn until(
         &self,
-        holds: impl Fn(&Core) -> bool + Send + 'static,
+        holds: impl Fn(&Stack) -> bool + Send + 'static,
     ) -> Result<(), RequestError> {
         let (reply, answer) = oneshot::channel();
         let mut reply = Some(reply);
-        let done = move |node: &Core| {
+        let done = move |node: &Stack| {
             let gone = reply.as_ref().is_none_or(oneshot::Sender::is_closed);
             if !gone && holds(node) {
                 // The caller may have gone in the meantime.
@@ -299,9 +301,12 @@ impl NodeHandle {
     }
 
     /// Feeds an input to the node, and returns whether the node accepted it.
-    async fn call(&self, call: Input) -> Result<(), RequestError> {
+    async fn call(&self, call: impl Into<Request>) -> Result<(), RequestError> {
         let (reply, answer) = oneshot::channel();
-        match self.request(Control::Call(call, reply), answer).await? {
+        match self
+            .request(Control::Call(call.into(), reply), answer)
+            .await?
+        {
             Some(result) => result.map_err(RequestError::Rejected),
             None => Err(RequestError::NotStarted),
         }
@@ -345,7 +350,7 @@ impl NodeHandle {
     /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
     #[cfg(feature = "resources")]
     pub async fn stop_resources(&self) -> Result<(), RequestError> {
-        self.call(Input::StopResources).await?;
+        self.call(Request::StopResources).await?;
         self.until(|node| {
             node.manager()
                 .is_none_or(ringwright_node::unstable::manager::Manager::can_leave)

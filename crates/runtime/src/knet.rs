@@ -14,9 +14,8 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use ringwright_node::unstable::Config;
 use ringwright_node::unstable::knet::{self, Credentials, Rejected, Rekey, Slots};
-use ringwright_totem::{Instant, NodeId};
+use ringwright_totem::{Config, Instant, NodeId};
 use tokio::sync::{OwnedMutexGuard, mpsc, watch};
 use tracing::info;
 
@@ -134,7 +133,7 @@ impl Knet {
     }
 
     /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
-    /// Returns a channel for [`Driver::start`](crate::Driver::start) that reports whether any of them is. Without this call, binding
+    /// Returns a channel for [`Launch::start`](crate::Launch::start) that reports whether any of them is. Without this call, binding
     /// is retried every second.
     pub fn monitor_addresses(
         &mut self,

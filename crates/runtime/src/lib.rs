@@ -1,14 +1,14 @@
 //! **Internal to ringwright: any release may change it.** Programs use the crate `ringwright`.
 //!
-//! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Driver`] is the event loop, and
+//! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Launch`] starts the event loop, and
 //! [`NodeHandle`] talks to it.
 //!
 //! - [`Transport`] and [`Socket`] send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, and [`Knet`] its `knet`.
 //! - [`Store`] keeps the state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - [`platform`] is the only module that knows the operating system, and [`host`] lets a simulation replace the machine.
 //!
-//! All time comes from tokio, so a [`Driver`] also runs under a paused or simulated clock, if its transport
-//! [keeps it on the caller's runtime](Transport::needs_callers_runtime).
+//! All time comes from tokio, so the loop also runs under a paused or simulated clock, if it is
+//! started [on the caller's runtime](NodeThread::of_caller).
 
 #![expect(
     clippy::missing_panics_doc,
@@ -57,7 +57,7 @@ mod store;
 mod udp;
 pub mod watch;
 
-pub use driver::{Driver, NodeThread, StartError};
+pub use driver::{Launch, NodeThread, StartError};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};

@@ -5,8 +5,7 @@ use std::io;
 use std::net::IpAddr;
 
 use bytes::Bytes;
-use ringwright_node::unstable::Config;
-use ringwright_totem::{LinkHint, NodeId, Target};
+use ringwright_totem::{Config, LinkHint, NodeId, Target};
 use tokio::sync::watch;
 
 use crate::{
@@ -24,7 +23,7 @@ pub enum Network {
 
 impl Network {
     /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
-    /// Returns a channel for [`Driver::start`](crate::Driver::start) that reports whether any of them is.
+    /// Returns a channel for [`Launch::start`](crate::Launch::start) that reports whether any of them is.
     pub fn monitor_addresses(
         &mut self,
         watch: impl Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync + 'static,

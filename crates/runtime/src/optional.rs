@@ -5,8 +5,8 @@
 
 use std::task::{Context, Poll};
 
-use ringwright_node::unstable::{Config, Input, Node, NodeEntry, Output, coordination, manager};
-use ringwright_totem::{Instant, Rejected, Stable};
+use ringwright_node::unstable::{Effect, Request, Setup, Stack, coordination, manager};
+use ringwright_totem::{Instant, NodeEntry, Rejected};
 
 use crate::clock::Clock;
 use crate::feed::Feed;
@@ -22,7 +22,7 @@ pub(crate) trait ResourceRunner: Send {
     fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Option<manager::Input>>;
 
     /// Returns the manager's next input from the program's own resources.
-    fn program_input(&mut self, clock: Clock, node: &Node) -> Option<manager::Input>;
+    fn program_input(&mut self, clock: Clock, node: &Stack) -> Option<manager::Input>;
 
     /// Passes the current nodelist to the executor.
     fn set_nodes(&mut self, nodes: Vec<NodeEntry>);
@@ -41,7 +41,7 @@ pub(crate) trait ResourceRunner: Send {
         clock: Clock,
         log: &mut Log,
         feed: &Feed,
-        node: &Node,
+        node: &Stack,
         output: manager::Output,
     );
 }
@@ -58,16 +58,16 @@ pub trait CoordinationRunner: Send {
     fn take_requests(&mut self);
 
     /// Returns the next input for the node. The loop calls [`Self::on_fed`] after feeding it.
-    fn next_input(&mut self, node: &Node) -> Option<coordination::Input>;
+    fn next_input(&mut self, node: &Stack) -> Option<coordination::Input>;
 
     /// Handles the node's answer to the last input.
-    fn on_fed(&mut self, result: Result<(), Rejected>, node: &Node);
+    fn on_fed(&mut self, result: Result<(), Rejected>, node: &Stack);
 
     /// Carries out an output of the node.
-    fn on_output(&mut self, output: coordination::Output, node: &Node);
+    fn on_output(&mut self, output: coordination::Output, node: &Stack);
 
     /// Ends a turn of the loop, after all outputs were carried out. This may produce new inputs.
-    fn flush(&mut self, node: &Node);
+    fn flush(&mut self, node: &Stack);
 
     /// Returns the reason once, after the voters have reported that this node's disk is retired or shut out.
     fn take_exclusion(&mut self) -> Option<Ended>;
@@ -79,22 +79,19 @@ pub trait CoordinationRunner: Send {
 /// Records every input of a node, so that its run can be replayed. The feature `journal` implements it.
 pub(crate) trait Recorder: Send {
     /// Records the node's start.
-    fn start(&mut self, now: Instant, config: &Config, stable: Stable, seed: u64);
+    fn start(&mut self, now: Instant, setup: &Setup);
 
     /// Records an event on the node's host.
     fn host(&mut self, now: Instant, event: &HostEvent);
 
-    /// Called before an input is fed to the node, so that it is recorded even if the node panics.
-    fn begin_input(&mut self, now: Instant, input: &Input);
-
-    /// Called after the input. If the node refused it, nothing changed and it is not recorded.
-    fn end_input(&mut self, accepted: bool);
+    /// Records a request that the node has accepted, or that has made it panic.
+    fn input(&mut self, now: Instant, request: &Request);
 
     /// Adds an output of the node.
-    fn output(&mut self, output: &Output);
+    fn output(&mut self, effect: &Effect);
 
     /// Called when all outputs of the node have been handled.
-    fn end_turn(&mut self, node: Option<&Node>, counters: Counters);
+    fn end_turn(&mut self, node: Option<&Stack>, counters: Counters);
 
     /// Returns true if the recording has ended because of an error.
     fn is_dead(&self) -> bool;

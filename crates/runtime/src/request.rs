@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 #[cfg(feature = "resources")]
 use ringwright_node::unstable::manager::{Change, ChangeError, CibVersion};
-use ringwright_node::unstable::{Config, Input, Node};
+use ringwright_node::unstable::{Request, Stack};
 use ringwright_totem::group::Part;
-use ringwright_totem::{NodeId, Rejected};
+use ringwright_totem::{Config, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Mailbox, Member, SessionDropped};
@@ -26,10 +26,10 @@ const LONG_MAX: usize = 32;
 const CONTROLS_MAX: usize = 32;
 
 /// A closure to run on the node.
-pub(crate) type Query = Box<dyn FnOnce(Option<&Node>) + Send>;
+pub(crate) type Query = Box<dyn FnOnce(Option<&Stack>) + Send>;
 
 /// Returns true if the condition holds, or if the caller no longer waits for it.
-pub(crate) type Condition = Box<dyn FnMut(&Node) -> bool + Send>;
+pub(crate) type Condition = Box<dyn FnMut(&Stack) -> bool + Send>;
 
 /// Receives the result of a change.
 #[cfg(feature = "resources")]
@@ -43,7 +43,7 @@ pub(crate) enum Control {
     /// Checks a condition after every turn until it returns true.
     Until(Condition),
     /// Passes an operator's call to the node; `None` before it has started.
-    Call(Input, oneshot::Sender<Option<Result<(), Rejected>>>),
+    Call(Request, oneshot::Sender<Option<Result<(), Rejected>>>),
     /// Applies a new configuration after corosync.conf was reloaded.
     Reconfigure(Box<Config>, oneshot::Sender<Result<(), RequestError>>),
     /// Changes the shared configuration; `None` before the node has started.

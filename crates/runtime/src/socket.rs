@@ -6,8 +6,7 @@ use std::collections::VecDeque;
 use std::io;
 
 use bytes::Bytes;
-use ringwright_node::unstable::Config;
-use ringwright_totem::{LinkHint, NodeId, Target};
+use ringwright_totem::{Config, LinkHint, NodeId, Target};
 
 use crate::{Alarm, KnetStatistics};
 
@@ -49,12 +48,6 @@ pub trait Transport: Send + 'static {
     /// announced to all members. Only knet has a key, so by default this does nothing.
     fn rekey(&mut self, _step: u32, _socket: Option<&mut Self::Socket>) -> Option<u32> {
         None
-    }
-
-    /// Returns true if the node must run on the runtime that starts it, and not on a thread of its own. This is meant for a test's
-    /// transport that lives in that runtime or follows its paused clock. Whatever blocks the runtime then stalls the ring. Default: false.
-    fn needs_callers_runtime(&self) -> bool {
-        false
     }
 
     /// Returns the timer that wakes the loop at its node's deadlines; called once, inside the runtime.

@@ -14,8 +14,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 
 use bytes::Bytes;
-use ringwright_node::unstable::Config;
-use ringwright_totem::{LinkHint, NodeId, Target};
+use ringwright_totem::{Config, LinkHint, NodeId, Target};
 
 use crate::{Alarm, Batch, Counters, Socket, Transport, host};
 use echo::Echo;
@@ -74,7 +73,7 @@ impl Udp {
 
 impl Udp {
     /// Returns a node's address from its entry in a new configuration, or its current address if the entry has none.
-    fn address_of(&self, node: &ringwright_node::unstable::NodeEntry) -> Option<IpAddr> {
+    fn address_of(&self, node: &ringwright_totem::NodeEntry) -> Option<IpAddr> {
         let known = || {
             self.nodes
                 .iter()

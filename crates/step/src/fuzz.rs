@@ -9,14 +9,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Effect, Setup};
 use ringwright_totem::wire::packet::Packet;
 use ringwright_totem::wire::service::Message;
 use ringwright_totem::wire::{
     Commit, CommitEntry, Extension, Frame, Header, HoldCancel, Join, Mcast, MergeDetect,
     Observations, RetransmitRequest, SenderLease, Token,
 };
-use ringwright_totem::{GroupName, Instant, LinkHint, NodeId, RingId, Stable};
+use ringwright_totem::{
+    Config, GroupName, Input, Instant, LinkHint, NodeId, Output, RingId, Stable,
+};
 
 /// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
 ///
@@ -82,7 +85,8 @@ pub fn node(data: &[u8]) {
     let me = 1 + u32::from(source.u8() % 3);
     let mut world = SingleNode {
         now: Instant::ZERO,
-        node: Node::new(Config::new(me, 1..=3), Stable::default(), 1, Instant::ZERO)
+        node: Setup::new(Config::new(me, 1..=3), Stable::default(), 1)
+            .start(Instant::ZERO)
             .expect("a valid configuration"),
         sent: VecDeque::new(),
     };
@@ -163,15 +167,18 @@ impl SingleNode {
             _ => Input::Datagram(self.frame(script).encode()),
         };
         // The node may reject the input. It only must not panic or break an invariant.
-        let _ = self.node.handle_input(self.now, input);
+        let _ = self.node.handle_request(self.now, input);
         self.drain_outputs();
-        self.node.engine().check();
+        self.node.stack().engine().check();
     }
 
     /// Drains the node's outputs, and remembers the last 16 datagrams.
     fn drain_outputs(&mut self) {
         while let Some(output) = self.node.poll_output() {
-            if let Output::Transmit { bytes, .. } = output {
+            if let ringwright_node::Output::Unstable(Effect::Ring(Output::Transmit {
+                bytes, ..
+            })) = output
+            {
                 self.sent.push_back(bytes);
                 if self.sent.len() > 16 {
                     self.sent.pop_front();
@@ -207,7 +214,10 @@ impl SingleNode {
         match script.u8() {
             255 => Input::Reload,
             251 => {
-                let (me, nodes) = (self.node.config().me().0, u32::from(script.u8() % 5));
+                let (me, nodes) = (
+                    self.node.stack().config().me().0,
+                    u32::from(script.u8() % 5),
+                );
                 Input::Reconfigure(Box::new(Config::new(me, 1..=nodes)))
             }
             word if word % 4 == 0 => Input::JoinGroup { pid, group },
@@ -226,7 +236,7 @@ impl SingleNode {
 
     /// Returns a ring id: the node's current one in half of the cases, and otherwise a plausible other one.
     fn ring(&self, script: &mut FuzzInput<'_>) -> RingId {
-        let now = self.node.ring_id();
+        let now = self.node.stack().ring_id();
         match script.u8() % 4 {
             0 => RingId::new(
                 script.node(),
@@ -242,7 +252,7 @@ impl SingleNode {
         let sender = script.node();
         let header = Header::new(sender);
         let ring_id = self.ring(script);
-        let stats = self.node.engine().ring().stats();
+        let stats = self.node.stack().engine().ring().stats();
         let [seq, tokens] =
             [stats.mcast_tx, stats.orf_token_rx].map(|count| u32::try_from(count).unwrap_or(0));
         let lease = |script: &mut FuzzInput<'_>| {

@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use ringwright_node::unstable::NodeEntry;
 use ringwright_totem::ring::timing::Timing;
-use ringwright_totem::{NodeId, quorum};
+use ringwright_totem::{NodeEntry, NodeId, quorum};
 
 use crate::host::{Bound, Encryption, Interface, Network, ProcessorCost, Socket};
 use crate::implementation::Implementation;
@@ -137,7 +136,7 @@ fn default_boot(settings: &Settings, me: NodeId) -> Boot {
         address: default_address(NodeId(id)).to_string(),
         ..id.into()
     };
-    let config = ringwright_node::unstable::Config::new(me.0, (1..=settings.nodes).map(entry))
+    let config = ringwright_totem::Config::new(me.0, (1..=settings.nodes).map(entry))
         .with_quorum(Some(settings.quorum.clone()))
         .with_timing(settings.timing.clone());
     let peers = settings.ids().into_iter();

@@ -16,7 +16,7 @@ use crate::setup::{Machine, Setup};
 #[derive(Clone, Debug)]
 pub struct Boot {
     /// The configuration of the sans-IO node.
-    pub config: ringwright_node::unstable::Config,
+    pub config: ringwright_totem::Config,
     /// The sockets, bound to their addresses: one, or one for each link of knet.
     pub sockets: Vec<Socket>,
     /// The settings of knet, if the daemon uses it.
@@ -183,10 +183,7 @@ fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
 }
 
 /// Returns the node and the only socket of a daemon without knet.
-fn without_knet(
-    config: &Config,
-    me: NodeId,
-) -> Option<(ringwright_node::unstable::Config, Vec<Socket>)> {
+fn without_knet(config: &Config, me: NodeId) -> Option<(ringwright_totem::Config, Vec<Socket>)> {
     let mut heard = config.clone();
     // corosync 2.x ignores the entries that it can't resolve.
     heard.nodes.retain(|node| node.address.is_some());

@@ -3,7 +3,7 @@
 //! Schedules, scenarios and checkers only use this interface, so they run unchanged on [`Step`](crate::Step) and on
 //! `ringwright_sims::Turmoil`.
 
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_totem::ring::PhaseName;
 use ringwright_totem::{Instant, NodeId, RingId};
 
@@ -73,7 +73,7 @@ pub struct Status {
 
 impl Status {
     /// Returns the status of a running node.
-    pub fn of(node: &Node) -> Self {
+    pub fn of(node: &Stack) -> Self {
         let engine = node.engine();
         Self {
             phase: engine.ring().phase(),

@@ -74,8 +74,8 @@ pub mod tuning;
 pub mod wire;
 
 pub use engine::{
-    Config, ConfigError, DeviceCall, Engine, Event, Input, NET_MTU_DEFAULT, NET_MTU_RANGE, Output,
-    PAYLOAD_MAX, QuorumCall, Rejected, Stable, Target,
+    Config, ConfigError, DeviceCall, Engine, Event, Input, NET_MTU_DEFAULT, NET_MTU_RANGE,
+    NodeEntry, Output, PAYLOAD_MAX, QuorumCall, Rejected, Stable, Target,
 };
 pub use id::{NodeId, RingId};
 pub use ring::LinkHint;

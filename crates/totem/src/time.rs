@@ -14,6 +14,9 @@ impl Instant {
     /// The origin.
     pub const ZERO: Self = Self(0);
 
+    /// The latest instant, about 584 years after the origin.
+    pub const MAX: Self = Self(u64::MAX);
+
     /// Returns the instant `nanos` nanoseconds after the origin.
     #[must_use]
     pub const fn from_nanos(nanos: u64) -> Self {

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_totem::group::{Part, PartialKind, Process};
-use ringwright_totem::ring::Cause;
 use ringwright_totem::wire::service::cpg::GroupName;
 use ringwright_totem::{Input, Rejected};
 
@@ -237,8 +236,7 @@ fn a_new_node_gets_a_message_that_is_longer_than_the_queue() {
             let refused = engine.handle_input(now, part(sender, &message, index + 1, count));
             assert!(matches!(refused, Err(Rejected::QueueFull { .. })));
             // A service's own message, which announces the need, still finds room.
-            let (cause, applies) = (Cause::Program, true);
-            nodes.feed(0, Input::NeedsPatience { cause, applies });
+            nodes.feed(0, Input::ConservativeTimeouts(true));
             nodes.pass(QUIET);
         }
     }

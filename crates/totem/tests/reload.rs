@@ -88,10 +88,7 @@ fn fixed_options_reject_the_reload() {
     for (config, why) in [
         (config(3).with_net_mtu(1000), netmtu),
         (config(3).with_quorum(None), provider),
-        (
-            Config::new(NodeId(2), config(3).nodes()),
-            fixed("nodelist.node.nodeid"),
-        ),
+        (Config::new(NodeId(2), 1..=3), fixed("nodelist.node.nodeid")),
         (
             Config::new(NodeId(1), &[NodeId(2), NodeId(3)]),
             ConfigError::NotListed(NodeId(1)),

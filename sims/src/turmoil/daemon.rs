@@ -87,15 +87,14 @@ impl Turmoil {
     }
 
     /// Hands the startup parameters to the node's turmoil host, and restarts that host so that it runs the production loop.
-    fn launch(&mut self, node: NodeId, mut boot: Boot) {
+    fn launch(&mut self, node: NodeId, boot: Boot) {
         let is_ours = boot.implementation == Implementation::Ringwright;
-        if is_ours && self.settings.managers.contains(&node) {
-            let resources = Resources::default()
+        let resources = (is_ours && self.settings.managers.contains(&node)).then(|| {
+            Resources::default()
                 .with_unix_at_zero(1_700_000_000)
                 .with_exact_leases(true)
-                .with_secret([self.rng.bits(), self.rng.bits()]);
-            boot.config = boot.config.with_resources(Some(resources));
-        }
+                .with_secret([self.rng.bits(), self.rng.bits()])
+        });
         self.network
             .set_sockets(node, sockets(&boot, Bound::Closed));
         let polls = boot.implementation.falls_back_to_loopback();
@@ -107,6 +106,7 @@ impl Turmoil {
         let addresses = host.addresses.iter();
         let incarnation = StartParameters {
             boot,
+            resources,
             system: host.system.clone(),
             addresses: addresses.map(|(ip, it)| (*ip, it.subscribe())).collect(),
             seed,

@@ -7,12 +7,12 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Node as Core;
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::knet::{Credentials, Key, Suite};
-use ringwright_node::unstable::manager::Change;
+use ringwright_node::unstable::manager::{Change, Settings};
 use ringwright_runtime::host::in_process;
 use ringwright_runtime::{
-    Driver, FileStore, GroupSession, Knet, Network, NodeHandle, Udp, from_conf,
+    FileStore, GroupSession, Knet, Launch, Network, NodeHandle, Udp, from_conf,
 };
 use ringwright_step::history::MessageId;
 use ringwright_step::host::{Encryption, Exit};
@@ -58,6 +58,8 @@ pub(super) type Slot = Arc<Mutex<Option<StartParameters>>>;
 pub(super) struct StartParameters {
     /// The node's configuration and sockets.
     pub(super) boot: Boot,
+    /// The settings of the node's resource manager, if it has one.
+    pub(super) resources: Option<Settings>,
     /// The simulated sockets, disk and clock.
     pub(super) system: System,
     /// For each address of the machine, whether it is usable now.
@@ -120,8 +122,11 @@ fn start(parameters: &StartParameters) -> Option<(NodeHandle, Network)> {
     let store = FileStore::open(STATE_DIRECTORY, boot.config.me()).ok()?;
     let (config, network) = (boot.config.clone(), transport.clone());
     let executor = KernelExecutor(parameters.reporter.clone());
-    let node = Driver::start_with(config, *seed, network, store, address, executor);
-    Some((node.ok()?, transport))
+    let launch = match parameters.resources.clone() {
+        Some(settings) => Launch::with_resources(config, *seed, store, settings, executor, None),
+        None => Launch::new(config, *seed, store),
+    };
+    Some((launch.ok()?.start(network, address).ok()?, transport))
 }
 
 /// Returns the production transport. knet is always encrypted here: machines whose files don't ask for encryption share a fixed key.
@@ -234,7 +239,7 @@ async fn serve_requests(
     }
 }
 
-fn status(node: &Core) -> Status {
+fn status(node: &Stack) -> Status {
     node.engine().check();
     Status::of(node)
 }

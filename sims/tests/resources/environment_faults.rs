@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::{Change, ChangeError, Manager, StoredCib};
 use ringwright_sims::{ScriptedCluster, Step};
 
@@ -222,7 +222,7 @@ impl EnvironmentFaults {
         let is_whole = |m: &Manager| m.is_quorate() && m.members().len() == ids.len();
         let mut managers = ids
             .iter()
-            .map(|id| world.node(n(*id)).and_then(Node::manager));
+            .map(|id| world.node(n(*id)).and_then(Stack::manager));
         let mut expected = self.expected().into_iter();
         managers.all(|manager| manager.is_some_and(is_whole))
             && expected.all(|it| world.holders(it).len() == 1)

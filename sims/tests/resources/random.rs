@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ringwright_faults::{FaultGenerator, FaultKind};
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::{Change, ChangeError, Manager};
 use ringwright_sims::schedule::script_of;
 use ringwright_sims::script::{Link, QdeviceChange};
@@ -448,7 +448,7 @@ fn slowness(c: &ScriptedCluster) -> u64 {
 }
 
 fn is_leaving(world: &Step, id: u32) -> bool {
-    let manager = world.node(n(id)).and_then(Node::manager);
+    let manager = world.node(n(id)).and_then(Stack::manager);
     manager.is_some_and(Manager::is_leaving)
 }
 

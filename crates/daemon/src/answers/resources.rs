@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::resource::Operation;
 use ringwright_node::unstable::manager::{self, Manager, PRIVATE, Presence};
-use ringwright_node::unstable::{Node, NodeEntry};
 use ringwright_scheduler::cib::primitive::base_id;
 use ringwright_scheduler::cib::value::is_true;
 use ringwright_scheduler::{Options, active};
-use ringwright_totem::{GroupName, Instant, NodeId, quorum};
+use ringwright_totem::{GroupName, Instant, NodeEntry, NodeId, quorum};
 
 use crate::control::report::Links;
 use crate::control::resources::{
@@ -56,7 +56,7 @@ pub(crate) fn placed_cib(manager: &Manager) -> Cib {
 }
 
 /// Returns the nodes with their attributes.
-pub(crate) fn all_nodes(node: &Node, manager: &Manager) -> Nodes {
+pub(crate) fn all_nodes(node: &Stack, manager: &Manager) -> Nodes {
     Nodes {
         node: node_name(node, node.config().me()),
         quorate: node.is_quorate(),
@@ -65,7 +65,7 @@ pub(crate) fn all_nodes(node: &Node, manager: &Manager) -> Nodes {
 }
 
 /// Returns the state of all resources and nodes. `now` is the time on the node's clock, and `links` are the links to the other nodes.
-pub(crate) fn resources(node: &Node, manager: &Manager, now: Instant, links: &Links) -> Resources {
+pub(crate) fn resources(node: &Stack, manager: &Manager, now: Instant, links: &Links) -> Resources {
     let shared = manager.shared();
     let name = |id: NodeId| node_name(node, id);
     Resources {
@@ -132,7 +132,7 @@ fn fencings(manager: &Manager, now: Instant, name: impl Fn(NodeId) -> String) ->
 }
 
 /// Explains why the partition has no quorum, and what would change that. Returns `None` if it has quorum.
-fn no_quorum(node: &Node, manager: &Manager) -> Option<String> {
+fn no_quorum(node: &Stack, manager: &Manager) -> Option<String> {
     if manager.is_quorate() {
         return None;
     }
@@ -206,7 +206,7 @@ fn describe(work: &manager::Work, manager: &Manager, name: &impl Fn(NodeId) -> S
     }
 }
 
-fn nodes(node: &Node, manager: &Manager, links: &Links) -> Vec<ClusterNode> {
+fn nodes(node: &Stack, manager: &Manager, links: &Links) -> Vec<ClusterNode> {
     let shared = manager.shared();
     let ring = node.engine().ring().members();
     let mut ids: BTreeSet<NodeId> = node.config().nodes().iter().map(|entry| entry.id).collect();
@@ -274,12 +274,12 @@ fn key_mismatch(links: &Links, id: NodeId) -> Option<String> {
     })
 }
 
-fn node_name(node: &Node, id: NodeId) -> String {
+fn node_name(node: &Stack, id: NodeId) -> String {
     node.entry(id)
         .map_or_else(|| id.to_string(), NodeEntry::cib_name)
 }
 
-fn has_pacemaker(node: &Node, id: NodeId) -> bool {
+fn has_pacemaker(node: &Stack, id: NodeId) -> bool {
     let mut groups = node.engine().groups().all();
     groups.any(|(group, members)| {
         is_pacemakers(group) && members.iter().any(|process| process.node == id)
@@ -293,13 +293,13 @@ pub(crate) fn is_pacemakers(group: &GroupName) -> bool {
 }
 
 /// Returns true if Pacemaker manages the resources, because it runs on a node that also runs ringwright.
-pub(crate) fn defers_to_pacemaker(node: &Node) -> bool {
+pub(crate) fn defers_to_pacemaker(node: &Stack) -> bool {
     let members = node.manager().map_or(&[][..], Manager::members);
     members.iter().any(|id| has_pacemaker(node, *id))
 }
 
 /// Returns true if resources are configured here, so that Pacemaker must not run any.
-pub(crate) fn has_resources(node: &Node) -> bool {
+pub(crate) fn has_resources(node: &Stack) -> bool {
     let manager = node.manager();
     manager.is_some_and(|manager| !manager.shared().config.cib().resources.is_empty())
 }
@@ -462,7 +462,7 @@ fn failures(manager: &Manager) -> Vec<Failure> {
 }
 
 /// Returns the names of the nodes, for [`event_for_clients`].
-pub(crate) fn names(node: &Node) -> BTreeMap<NodeId, String> {
+pub(crate) fn names(node: &Stack) -> BTreeMap<NodeId, String> {
     let listed = node.config().nodes().iter();
     let mut names: BTreeMap<_, _> = listed.map(|entry| (entry.id, entry.cib_name())).collect();
     if let Some(manager) = node.manager() {

@@ -1,6 +1,6 @@
 //! Builds the answers for `ringwright status`, `members` and `quorum`, and converts the events of process groups for `cpg watch`.
 
-use ringwright_node::unstable::{MemberState, Node};
+use ringwright_node::unstable::{MemberState, Stack};
 use ringwright_totem::NodeId;
 use ringwright_totem::group::{self, Process, Reason};
 use ringwright_totem::quorum::{Info, info_flag};
@@ -10,7 +10,7 @@ use crate::control::report::{
 };
 
 /// Returns every node that is or was a member.
-pub(crate) fn members(node: &Node) -> Vec<Member> {
+pub(crate) fn members(node: &Stack) -> Vec<Member> {
     let config = node.config();
     let members = node.members().iter().map(|(id, member)| {
         let entry = node.entry(*id);
@@ -28,7 +28,7 @@ pub(crate) fn members(node: &Node) -> Vec<Member> {
 }
 
 /// Returns the mode of failure detection that is in force in the node's ring.
-pub(crate) fn detection(node: &Node) -> Detection {
+pub(crate) fn detection(node: &Stack) -> Detection {
     let ring = node.engine().ring();
     let (mode, pause) = (ring.mode(), ring.timing().pause_survived());
     Detection {
@@ -39,7 +39,7 @@ pub(crate) fn detection(node: &Node) -> Detection {
 }
 
 /// Returns the node's quorum state.
-pub(crate) fn quorum(node: &Node) -> Quorum {
+pub(crate) fn quorum(node: &Stack) -> Quorum {
     let me = node.config().me();
     let votequorum = node.engine().quorum();
     let voter = |id: &NodeId| {
@@ -112,7 +112,7 @@ fn device_state(info: &Info) -> Option<String> {
 }
 
 /// Returns the name of a node: from the nodelist, otherwise its address, otherwise its id.
-fn name(node: &Node, id: NodeId) -> String {
+fn name(node: &Stack, id: NodeId) -> String {
     match node.entry(id) {
         Some(entry) if !entry.name.is_empty() => entry.name.clone(),
         Some(entry) if !entry.address.is_empty() => entry.address.clone(),

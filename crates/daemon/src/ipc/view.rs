@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_totem::quorum::{NodeState, info_flag};
 use ringwright_totem::{NodeId, RingId};
 
@@ -30,7 +30,7 @@ pub(super) struct Votes {
 }
 
 impl Votes {
-    pub(super) fn new(node: &Node) -> Self {
+    pub(super) fn new(node: &Stack) -> Self {
         let Some(quorum) = node.engine().quorum() else {
             return Self::default();
         };

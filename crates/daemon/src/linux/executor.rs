@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ringwright_node::unstable::NodeEntry;
 use ringwright_node::unstable::manager::RevocationNonce;
 use ringwright_node::unstable::manager::resource::{
     Action, Agent, AttemptId, Execution, ExitCode, FenceOperation, Fencing, Lease, Operation,
@@ -17,7 +16,7 @@ use ringwright_runtime::Executor;
 use ringwright_runtime::linux::FILTER;
 use ringwright_runtime::linux::address::{self, AddressExecutor, Expiry, RevocationSecrets};
 use ringwright_scheduler::cib::agent::{MetaData, MetaDataError};
-use ringwright_totem::NodeId;
+use ringwright_totem::{NodeEntry, NodeId};
 use tokio::time::Instant;
 use tracing::{debug, warn};
 

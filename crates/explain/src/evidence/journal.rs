@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use ringwright_conf::lint::ClusterConfigs;
-use ringwright_node::unstable::{Input, Output};
+use ringwright_node::unstable::{Effect, Request};
 use ringwright_runtime::journal::HostEvent;
 use ringwright_totem::wire::Frame;
-use ringwright_totem::{Event, NodeId, Target, ring};
+use ringwright_totem::{Event, Input, NodeId, Output, Target, ring};
 
 use super::fact::{CapturePoint, Fact, FactKind, Facts, Position};
 use super::rings::{Rings, Visibility};
@@ -91,11 +91,11 @@ impl JournalReader {
             Told::Input(input) => {
                 self.inputs += 1;
                 self.end.number = self.inputs;
-                if let Input::Datagram(datagram) = input {
+                if let Request::Ring(Input::Datagram(datagram)) = input {
                     self.received(datagram);
                 }
             }
-            Told::Output(output) => self.output_event(output),
+            Told::Output(Effect::Ring(output)) => self.output_event(output),
             Told::Host(event) => self.host(event),
             Told::Checkpoint(mark) => {
                 let rejected = mark.counters.rejected;

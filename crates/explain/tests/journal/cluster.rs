@@ -4,14 +4,17 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_node::Node;
 use ringwright_node::unstable::manager::resource::{ExitCode, Operation, Outcome, Renewal};
 use ringwright_node::unstable::manager::{self, Change, Settings};
-use ringwright_node::unstable::{Config, Input, Node, Output};
+use ringwright_node::unstable::{Effect, Request, stack_effect};
 use ringwright_runtime::Counters;
 use ringwright_runtime::journal::{
     Checkpoint, Continuation, Digest, Head, HostEvent, PartWriter, Record, Start,
 };
-use ringwright_totem::{GroupName, Instant, NodeId, QuorumCall, Stable, Target};
+use ringwright_totem::{
+    Config, GroupName, Input, Instant, NodeId, Output, QuorumCall, Stable, Target,
+};
 
 /// The host's clock when a cluster starts, in nanoseconds since 1970.
 pub(crate) const WALL: u64 = 1_700_000_000_000_000_000;
@@ -19,29 +22,29 @@ pub(crate) const WALL: u64 = 1_700_000_000_000_000_000;
 /// A node's recorded inputs and outputs.
 pub(crate) struct Recorded {
     pub(crate) start: Start,
-    pub(crate) inputs: Vec<(Instant, Input)>,
-    pub(crate) outputs: Vec<Output>,
+    pub(crate) inputs: Vec<(Instant, Request)>,
+    pub(crate) outputs: Vec<Effect>,
     /// Digest of all outputs after each input, beginning with the start.
     pub(crate) digests: Vec<Digest>,
 }
 
-/// Configuration of node `me`, which runs resources.
-fn config(me: u32) -> Config {
-    Config::new(me, 1..=3).with_resources(Some(Settings::default()))
+/// Returns the start of node `me`, which runs resources.
+fn start(me: u32, seed: u64) -> Start {
+    Start {
+        config: Config::new(me, 1..=3),
+        resources: Some(Settings::default()),
+        stable: Stable::default(),
+        seed,
+    }
 }
 
 /// Runs three nodes for `events` events, dropping every `loss`th datagram, and records the first node.
 pub(crate) fn recorded(seed: u64, events: usize, loss: usize) -> Recorded {
-    let start = Start {
-        config: config(1),
-        stable: Stable::default(),
-        seed,
-    };
     let mut nodes: Vec<_> = (1..=3)
-        .map(|me| Node::new(config(me), Stable::default(), seed, Instant::ZERO).unwrap())
+        .map(|me| start(me, seed).setup().start(Instant::ZERO).unwrap())
         .collect();
     let mut run = Recorded {
-        start,
+        start: start(1, seed),
         inputs: Vec::new(),
         outputs: Vec::new(),
         digests: Vec::new(),
@@ -61,7 +64,7 @@ pub(crate) fn recorded(seed: u64, events: usize, loss: usize) -> Recorded {
         let (index, input) = if let Some(command) = command(event) {
             command
         } else if let Some((index, input)) = wire.pop_front() {
-            dropped += usize::from(matches!(input, Input::Datagram(_)));
+            dropped += usize::from(matches!(input, Request::Ring(Input::Datagram(_))));
             if loss != 0 && dropped % loss == 0 {
                 continue;
             }
@@ -70,10 +73,10 @@ pub(crate) fn recorded(seed: u64, events: usize, loss: usize) -> Recorded {
             let due = |node: &Node| node.poll_timeout().unwrap();
             let index = (0..3).min_by_key(|&i| due(&nodes[i])).unwrap();
             now = now.max(due(&nodes[index]));
-            (index, Input::Timeout)
+            (index, Input::Timeout.into())
         };
         now = now + Duration::from_nanos(random >> 48);
-        let accepted = nodes[index].handle_input(now, input.clone()).is_ok();
+        let accepted = nodes[index].handle_request(now, input.clone()).is_ok();
         let before = run.outputs.len();
         handle_outputs(&mut nodes, index, &mut wire, &mut run);
         if index == 0 && accepted {
@@ -86,7 +89,7 @@ pub(crate) fn recorded(seed: u64, events: usize, loss: usize) -> Recorded {
 }
 
 /// Returns an occasional request from a process or operator, for each node in turn.
-fn command(event: usize) -> Option<(usize, Input)> {
+fn command(event: usize) -> Option<(usize, Request)> {
     let group = GroupName::new(b"test").unwrap();
     let index = (event / 50) % 3;
     let configuration = |id| {
@@ -101,7 +104,7 @@ fn command(event: usize) -> Option<(usize, Input)> {
             text,
             based_on: base,
         };
-        Input::Resource(manager::Input::Change { id, change })
+        Request::Resource(manager::Input::Change { id, change })
     };
     let payload = Bytes::from(vec![7; event % 4000]);
     let input = match event % 50 {
@@ -112,7 +115,7 @@ fn command(event: usize) -> Option<(usize, Input)> {
             payload,
         },
         30 if event > 500 => Input::Quorum(QuorumCall::SetVotes(NodeId(1), 1)),
-        35 => configuration(event as u64),
+        35 => return Some((index, configuration(event as u64))),
         // Add and remove a fourth node, which is never started.
         45 => reconfigure(index, event),
         46 if event % 200 == 46 => Input::Reload,
@@ -123,7 +126,7 @@ fn command(event: usize) -> Option<(usize, Input)> {
         },
         _ => return None,
     };
-    Some((index, input))
+    Some((index, input.into()))
 }
 
 fn reconfigure(index: usize, event: usize) -> Input {
@@ -136,20 +139,23 @@ fn reconfigure(index: usize, event: usize) -> Input {
 fn handle_outputs(
     nodes: &mut [Node],
     index: usize,
-    wire: &mut VecDeque<(usize, Input)>,
+    wire: &mut VecDeque<(usize, Request)>,
     run: &mut Recorded,
 ) {
     while let Some(output) = nodes[index].poll_output() {
-        if let Output::Transmit { to, bytes } = &output {
+        let Some(output) = stack_effect(&output).map(std::borrow::Cow::into_owned) else {
+            continue;
+        };
+        if let Effect::Ring(Output::Transmit { to, bytes }) = &output {
             let others = (0..3).filter(|&other| other != index);
             let to = others.filter(|&other| match to {
                 Target::All => true,
                 Target::Node(node) => node.0 == u32::try_from(other + 1).unwrap(),
             });
-            wire.extend(to.map(|other| (other, Input::Datagram(bytes.clone()))));
+            wire.extend(to.map(|other| (other, Input::Datagram(bytes.clone()).into())));
         }
-        if let Output::Resource(output) = &output {
-            wire.extend(answer(output).map(|answer| (index, Input::Resource(answer))));
+        if let Effect::Resource(output) = &output {
+            wire.extend(answer(output).map(|answer| (index, Request::Resource(answer))));
         }
         if index == 0 {
             run.outputs.push(output);
@@ -180,7 +186,7 @@ fn answer(output: &manager::Output) -> Option<manager::Input> {
     }
 }
 
-pub(crate) fn digest(mut digest: Digest, outputs: &[Output]) -> Digest {
+pub(crate) fn digest(mut digest: Digest, outputs: &[Effect]) -> Digest {
     for output in outputs {
         digest.output(output);
     }

@@ -7,9 +7,9 @@ use std::path::Path;
 
 use ringwright_explain::trace::journal::{Outcome, ReplayEvent, replay};
 use ringwright_node::unstable::coordination::{self, replica};
-use ringwright_node::unstable::{Node as Core, Output};
+use ringwright_node::unstable::{Effect, Stack};
 use ringwright_runtime::journal::{JOURNAL_SIZE_MIN, Journal, parts};
-use ringwright_runtime::{Driver, Ended, MemoryStore, NoExecutor, NodeHandle};
+use ringwright_runtime::{Ended, Launch, MemoryStore, NodeHandle, NodeThread};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -17,16 +17,12 @@ use crate::loopback::{TIME_LIMIT, config, group, in_ring_of, members, messages, 
 
 fn start(test: u8, me: u8, journal: Option<Journal>) -> NodeHandle {
     let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-    Driver::start_recorded(
-        config(me),
-        me.into(),
-        udp(test, me),
-        store,
-        address,
-        NoExecutor,
-        journal,
-    )
-    .unwrap()
+    let launch = Launch::new(config(me), me.into(), store).unwrap();
+    launch
+        .with_journal(journal)
+        .on(NodeThread::of_caller())
+        .start(udp(test, me), address)
+        .unwrap()
 }
 
 fn play(path: &Path) -> Outcome {
@@ -38,7 +34,7 @@ fn play(path: &Path) -> Outcome {
 struct State(Vec<String>);
 
 impl State {
-    fn new(node: &Core) -> Self {
+    fn new(node: &Stack) -> Self {
         let maps = [node.cmap(), node.cmap_stats()];
         let keys = maps
             .iter()
@@ -153,7 +149,7 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
 
         let (files, mut applies) = (parts(&path).unwrap(), 0);
         let outcome = replay(&files, |step| {
-            if let ReplayEvent::Output(Output::Coordination(output)) = step.event {
+            if let ReplayEvent::Output(Effect::Coordination(output)) = step.event {
                 applies += usize::from(matches!(
                     **output,
                     coordination::Output::Replica(_, replica::Output::Apply(_))

@@ -6,12 +6,13 @@ use std::net::IpAddr;
 use bytes::Bytes;
 use proptest::prelude::*;
 use ringwright_explain::trace::journal::PartReader;
-use ringwright_node::unstable::{Config, Input, NodeEntry};
+use ringwright_node::unstable::manager::Settings;
 use ringwright_runtime::Counters;
 use ringwright_runtime::journal::{Checkpoint, Continuation, Head, HostEvent, Record, Start};
 use ringwright_totem::quorum::{DeviceOptions, Options};
 use ringwright_totem::{
-    DeviceCall, DeviceName, GroupName, Instant, LinkHint, NodeId, QuorumCall, RingId, Stable,
+    Config, DeviceCall, DeviceName, GroupName, Input, Instant, LinkHint, NodeEntry, NodeId,
+    QuorumCall, RingId, Stable,
 };
 
 use crate::cluster::{head, written};
@@ -109,7 +110,7 @@ fn any_record() -> impl Strategy<Value = Record> {
         unsent,
     });
     prop_oneof![
-        10 => any_input().prop_map(Record::Input),
+        10 => any_input().prop_map(|input| Record::Input(input.into())),
         1 => (continuation(), counters).prop_map(|(reached, counters)| Record::Checkpoint(Checkpoint { reached, counters })),
         1 => ".*".prop_map(|why| Record::Host(HostEvent::NotSent(why))),
         1 => Just(Record::Host(HostEvent::AddressGone)),
@@ -118,7 +119,7 @@ fn any_record() -> impl Strategy<Value = Record> {
         1 => (any::<u64>(), any::<u64>(), 1_u32..9).prop_map(|(seed, ring_seq, nodes)| {
             let config = Config::new(1, 1..=nodes);
             let stable = Stable { ring_seq };
-            Record::Start(Box::new(Start { config, stable, seed }))
+            Record::Start(Box::new(Start { config, resources: (nodes > 4).then(Settings::default), stable, seed }))
         }),
     ]
 }
@@ -155,10 +156,16 @@ fn the_bytes_of_format_1() {
     let join = |last| [&[0xc0, 0x70, 3, 3][..], &[9; 20], &[last]].concat();
     let at = Instant::from_nanos;
     let records = [
-        (at(1), Record::Input(Input::Timeout)),
-        (at(300), Record::Input(Input::Datagram(join(1).into()))),
-        (at(300), Record::Input(Input::Datagram(join(2).into()))),
-        (at(301), Record::Input(Input::Leave)),
+        (at(1), Record::Input(Input::Timeout.into())),
+        (
+            at(300),
+            Record::Input(Input::Datagram(join(1).into()).into()),
+        ),
+        (
+            at(300),
+            Record::Input(Input::Datagram(join(2).into()).into()),
+        ),
+        (at(301), Record::Input(Input::Leave.into())),
         (at(302), Record::Host(HostEvent::Bound)),
         (at(303), Record::Checkpoint(Checkpoint::default())),
         (at(304), Record::End("so".into())),

@@ -3,11 +3,11 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ringwright_node::unstable::{Config, Node as Core};
+use ringwright_node::unstable::Stack;
 use ringwright_runtime::{GroupSession, Udp};
 use ringwright_totem::group::Event;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{GroupName, NodeId};
+use ringwright_totem::{Config, GroupName, NodeId};
 
 /// Maximum duration of a test, only reached if something is broken.
 pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);
@@ -19,7 +19,7 @@ pub(crate) fn config(me: u8) -> Config {
         token_coefficient: Some(0),
         ..TimingKeys::default()
     };
-    Config::new(me.into(), 1..=3).with_timing(Timing::resolve(&keys, 3).unwrap())
+    Config::new(u32::from(me), 1..=3).with_timing(Timing::resolve(&keys, 3).unwrap())
 }
 
 /// Returns the transport of node `me`. The test's number and the process id make its addresses unique.
@@ -35,7 +35,7 @@ pub(crate) fn udp(test: u8, me: u8) -> Udp {
 /// Returns true if a node is in a synchronised ring of exactly these members.
 pub(crate) fn in_ring_of(
     members: &'static [u32],
-) -> impl Fn(&Core) -> bool + Copy + Send + 'static {
+) -> impl Fn(&Stack) -> bool + Copy + Send + 'static {
     move |node| {
         let ring = node.engine().ring().members().iter().map(|id| id.0);
         ring.eq(members.iter().copied()) && node.engine().is_synchronised()

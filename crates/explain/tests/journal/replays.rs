@@ -5,15 +5,16 @@ use std::path::PathBuf;
 
 use proptest::prelude::*;
 use ringwright_explain::trace::journal::{DifferenceKind, Outcome, ReplayEvent, replay};
-use ringwright_node::unstable::{Input, Node, Output, manager};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Effect, Request, Stack, manager, stack_effect};
 use ringwright_runtime::journal::{Continuation, Head, Record};
-use ringwright_totem::Instant;
+use ringwright_totem::{Input, Instant};
 use tempfile::TempDir;
 
 use crate::cluster::{Recorded, digest, head, recorded, written};
 
 /// Replays parts, and returns the outcome and the outputs.
-fn play(parts: &[Vec<u8>]) -> (Outcome, Vec<Output>, Vec<PathBuf>, TempDir) {
+fn play(parts: &[Vec<u8>]) -> (Outcome, Vec<Effect>, Vec<PathBuf>, TempDir) {
     let directory = tempfile::tempdir().unwrap();
     let files: Vec<_> = (0..parts.len())
         .map(|i| directory.path().join(format!("j.{i}")))
@@ -32,23 +33,16 @@ fn play(parts: &[Vec<u8>]) -> (Outcome, Vec<Output>, Vec<PathBuf>, TempDir) {
 
 fn cbor(node: &Node) -> Vec<u8> {
     let mut bytes = Vec::new();
-    ciborium::into_writer(node, &mut bytes).unwrap();
+    ciborium::into_writer(node.stack(), &mut bytes).unwrap();
     bytes
 }
 
 /// Returns a node after its first `inputs` recorded inputs, with all its outputs taken.
 fn node_after(run: &Recorded, inputs: usize) -> Node {
-    let start = &run.start;
-    let mut node = Node::new(
-        start.config.clone(),
-        start.stable,
-        start.seed,
-        Instant::ZERO,
-    )
-    .unwrap();
+    let mut node = run.start.setup().start(Instant::ZERO).unwrap();
     while node.poll_output().is_some() {}
     for (at, input) in &run.inputs[..inputs] {
-        node.handle_input(*at, input.clone()).unwrap();
+        node.handle_request(*at, input.clone()).unwrap();
         while node.poll_output().is_some() {}
     }
     node
@@ -92,7 +86,7 @@ fn the_same_inputs_give_the_same_outputs() {
     let of_resources = |wanted: fn(&manager::Input) -> bool| {
         let inputs = run.inputs.iter().map(|(_, input)| input);
         inputs
-            .filter(|input| matches!(input, Input::Resource(input) if wanted(input)))
+            .filter(|input| matches!(input, Request::Resource(input) if wanted(input)))
             .count()
     };
     assert!(of_resources(|input| matches!(input, manager::Input::Done { .. })) > 3);
@@ -136,7 +130,7 @@ fn a_divergence_is_reported_with_its_position() {
         Record::Input(input) => Some(input),
         _ => None,
     });
-    *inputs.nth(20).unwrap() = Input::Datagram(b"something else".as_slice().into());
+    *inputs.nth(20).unwrap() = Input::Datagram(b"something else".as_slice().into()).into();
     let (outcome, _, files, _directory) = play(&[written(&head(), &records)]);
     let [difference] = &outcome.differences[..] else {
         panic!("{:?}", outcome.differences);
@@ -176,19 +170,20 @@ proptest! {
         let inputs = (run.inputs.len() as f64 * share) as usize;
         let mut node = node_after(&run, inputs);
         let bytes = cbor(&node);
-        let mut twin: Node = ciborium::from_reader(bytes.as_slice()).unwrap();
+        let mut twin = ciborium::from_reader::<Stack, _>(bytes.as_slice()).unwrap().into_node();
         prop_assert_eq!(cbor(&twin), bytes);
         let mut ours = run.digests[inputs];
         for (at, input) in &run.inputs[inputs..] {
             prop_assert_eq!(node.poll_timeout(), twin.poll_timeout());
-            node.handle_input(*at, input.clone()).unwrap();
-            twin.handle_input(*at, input.clone()).unwrap();
+            node.handle_request(*at, input.clone()).unwrap();
+            twin.handle_request(*at, input.clone()).unwrap();
             while node.poll_output().is_some() {}
-            let outputs: Vec<_> = std::iter::from_fn(|| twin.poll_output()).collect();
+            let outputs: Vec<_> = std::iter::from_fn(|| twin.poll_output()).filter_map(|output| Some(stack_effect(&output)?.into_owned())).collect();
             ours = digest(ours, &outputs);
         }
         prop_assert_eq!(ours, *run.digests.last().unwrap());
         prop_assert_eq!(cbor(&twin), cbor(&node));
+        let (node, twin) = (node.stack(), twin.stack());
         prop_assert!(node.cmap() == twin.cmap() && node.cmap_stats() == twin.cmap_stats());
     }
 }

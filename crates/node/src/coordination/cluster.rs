@@ -16,7 +16,7 @@ use ringwright_replica::{Consent, Creation, Failure, Fence, State, Voters};
 use super::calls::{ForceCall, TIMEOUT_MAX};
 use super::instance::{Fences, Outbox, ReplicaInstance};
 use super::io::{ClusterInput, Output, ReplicaId, Start, View};
-use super::wire::Topic;
+use crate::direct::Topic;
 
 /// The number of times that a program says that it is alive within its [timeout](Start::hang_timeout).
 pub const HEARTBEATS: u32 = 4;

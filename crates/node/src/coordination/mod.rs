@@ -17,12 +17,12 @@ mod calls;
 mod cluster;
 mod instance;
 mod io;
-mod wire;
 
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
@@ -34,6 +34,7 @@ use ringwright_replica::{Peers, Replica, Status, Stop, UnavailabilityReason};
 use ringwright_totem::group::JoinError;
 use ringwright_totem::{GroupName, Rejected};
 
+use crate::direct::{self, Topic};
 use cluster::ClusterProcess;
 pub use cluster::HEARTBEATS;
 use instance::{Fences, Outbox, ReplicaInstance};
@@ -41,7 +42,6 @@ pub use io::{
     ClusterInput, Input, Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report,
     RingRequest, Start, View,
 };
-pub use wire::{Topic, is_direct};
 
 /// The process id with which replicas join their groups.
 pub(crate) const PID: u32 = 0x7270;
@@ -106,7 +106,7 @@ impl Coordinator {
             replicas: VecMap::new(),
             groups: VecMap::new(),
             channels: VecMap::new(),
-            peers: Peers::new(me, wire::replicas_header(me)),
+            peers: Peers::new(me, replicas_header(me)),
             deadlines: BTreeSet::new(),
             not_fit: VecMap::new(),
             cluster: None,
@@ -255,7 +255,8 @@ impl Coordinator {
         if self.pass_datagram(now, datagram).is_none() {
             self.undecodable += 1;
             if self.undecodable.is_power_of_two() {
-                let output = Output::Undecodable(self.undecodable, wire::unknown_format(datagram));
+                let output =
+                    Output::Undecodable(self.undecodable, direct::unknown_format(datagram));
                 self.outbox.outputs.push_back(output);
             }
         }
@@ -626,4 +627,12 @@ impl Coordinator {
             cluster.state.0.check();
         }
     }
+}
+
+const _: () = assert!(direct::FORMAT == replica::format::FORMAT);
+
+/// Returns the beginning of the datagrams that the replicas of node `me` send.
+fn replicas_header(me: u32) -> Vec<u8> {
+    postcard::to_extend(&me, Topic::Replicas.header())
+        .expect("serialization to a vector never fails")
 }

@@ -1,41 +1,45 @@
 //! The part of [`Node`] that only exists with the feature `resources`: it connects the [`Supervisor`] with the resource manager.
 
-use alloc::format;
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::Node;
-use crate::resources::{Supervisor, explain};
-use crate::stack;
+use ringwright_totem::Instant;
+
+use super::{Node, Setup};
+use crate::config::{Config, StartError};
+use crate::io::Output;
+use crate::resources::{Explanation, Supervisor, explain};
 use crate::stack::manager::resource::{ExitCode, Outcome};
 use crate::stack::manager::{self, Settings, StoredCib};
+use crate::stack::{Effect, Request};
 use crate::stored::StoredState;
-use crate::{Config, Event, Explanation, StartError};
 
-/// Checks the resources, if there are any, and adds a resource manager to the configuration `ring`.
-pub(super) fn prepare(
+/// Checks the resources, if there are any, and gives the node a manager and a supervisor for them.
+/// `at_zero` is the time of day at the origin of the node's clock.
+pub(super) fn add_resources(
+    mut setup: Setup,
     config: &Config,
-    ring: stack::Config,
     state: &StoredState,
-    since_1970: Duration,
-) -> Result<(stack::Config, Option<Supervisor>), StartError> {
+    at_zero: Duration,
+) -> Result<Setup, StartError> {
     if config.declaration.is_empty() {
-        return Ok((ring, None));
+        return Ok(setup);
     }
     let peers: Vec<_> = config
         .peers
         .iter()
         .map(|(id, address)| (*id, Some(address.ip())))
         .collect();
-    let supervisor = Supervisor::new(config.me, &peers, config.quorum, &config.declaration)
-        .map_err(StartError::Invalid)?;
+    let supervisor = Supervisor::new(config.me, &peers, config.quorum, &config.declaration);
+    setup.supervisor = Some(supervisor.map_err(StartError::Invalid)?);
     let stored = (!state.resources.is_empty())
         .then(|| StoredCib::decode("the stored state", &state.resources));
     let settings = Settings::default()
         .with_stored_config(stored.transpose().map_err(|_| StartError::Damaged)?)
-        .with_unix_at_zero(since_1970.as_secs())
+        .with_unix_at_zero(at_zero.as_secs())
         .with_exact_leases(true);
-    Ok((ring.with_resources(Some(settings)), Some(supervisor)))
+    Ok(setup.with_resources(Some(settings)))
 }
 
 impl Node {
@@ -55,45 +59,52 @@ impl Node {
             .supervisor
             .as_mut()
             .zip(self.stack.manager())
-            .expect("a node with a manager has a supervisor");
-        match supervisor.on_output(self.now, output, manager) {
-            Some(manager::Output::Store(config)) => {
-                self.state.resources = config.encode();
-                let answer = stack::Input::Resource(manager::Input::Stored(config.mark()));
-                self.next_write.get_or_insert_default().for_manager = Some(answer);
+            .expect("a node with a supervisor has a manager");
+        let output = supervisor.on_output(self.now.since(Instant::ZERO), output, manager);
+        match (output, &mut self.storage) {
+            (Some(manager::Output::Store(config)), Some(storage)) => {
+                storage.state.resources = config.encode();
+                let answer = Request::Resource(manager::Input::Stored(config.mark()));
+                storage.next_write().for_manager = Some(answer);
             }
-            // The node can't see its host's interfaces, so it has to assume that the host is connected.
-            Some(manager::Output::AwaitNetwork { attempt, .. }) => {
-                self.feed(stack::Input::Resource(manager::Input::Done {
-                    attempt,
-                    outcome: Outcome::done(ExitCode::Ok),
-                }));
+            // The promised API has no way to ask about the host's interfaces, so such a node has to
+            // assume that its host is connected.
+            (Some(manager::Output::AwaitNetwork { attempt, .. }), Some(_)) => {
+                let outcome = Outcome::done(ExitCode::Ok);
+                self.feed(Request::Resource(manager::Input::Done { attempt, outcome }));
             }
-            Some(manager::Output::Event(event)) => {
-                self.report(Event::Log(format!("resources: {event}")));
+            (Some(output), _) => {
+                self.outputs
+                    .push_back(Output::Unstable(Effect::Resource(Box::new(output))));
             }
-            // The remaining outputs are for kernels and watchdogs, and need no answer.
-            _ => {}
+            (None, _) => {}
         }
     }
 
-    /// Takes the supervisor's outputs, and feeds its next input to the manager. Returns true if there was such an input.
+    /// Takes the supervisor's outputs, and feeds its next input to the manager. Returns false if
+    /// there was neither.
     pub(super) fn supervise(&mut self) -> bool {
         let Some((supervisor, manager)) = self.supervisor.as_mut().zip(self.stack.manager()) else {
             return false;
         };
-        let input = supervisor.poll_input(self.now, manager);
+        let input = supervisor.poll_input(self.now.since(Instant::ZERO), manager);
+        // The input may confirm that a lease has ended, so the caller gets these outputs before the
+        // datagrams that pass the confirmation on.
         self.outputs
             .extend(core::iter::from_fn(|| supervisor.poll_output()));
-        input
-            .map(|input| self.feed(stack::Input::Resource(input)))
-            .is_some()
+        let Some(input) = input else {
+            return !self.outputs.is_empty();
+        };
+        self.feed(Request::Resource(input));
+        true
     }
 
-    /// Ends the leases of any resources that still run when the node has left.
-    pub(super) fn end_leases(&mut self) {
+    /// Ends the lease of one resource, or of all resources.
+    #[doc(hidden)]
+    pub fn end_leases(&mut self, resource: Option<&str>) {
         if let Some(supervisor) = &mut self.supervisor {
-            supervisor.end_leases(self.now, |_| true);
+            let now = self.now.since(Instant::ZERO);
+            supervisor.end_leases(now, |name| resource.is_none_or(|wanted| wanted == name));
             self.outputs
                 .extend(core::iter::from_fn(|| supervisor.poll_output()));
         }

@@ -153,7 +153,7 @@ impl LocalResource {
         if core::mem::replace(&mut self.until, until) != until {
             effects.outputs.push_back(Output::Lease {
                 resource: self.declared.name.clone(),
-                until: until.unwrap_or_default(),
+                until: Instant::ZERO + until.unwrap_or_default(),
             });
         }
     }

@@ -5,12 +5,13 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use ringwright_totem::NodeEntry;
 use ringwright_totem::cmap::Value;
 use ringwright_totem::ring::Stats;
 use ringwright_totem::ring::keys::TIMING_KEYS;
 use ringwright_totem::ring::timing::Timing;
 
-use crate::stack::{MemberState, Node, NodeEntry};
+use super::{MemberState, Stack};
 
 /// Keys and values, sorted bytewise like the output of corosync's tools.
 pub type Cmap = BTreeMap<String, Value>;
@@ -18,7 +19,7 @@ pub type Cmap = BTreeMap<String, Value>;
 /// Services of a ring, by id.
 const SERVICES: [(u16, &str); 4] = [(0, "cmap"), (2, "cpg"), (3, "quorum"), (5, "votequorum")];
 
-impl Node {
+impl Stack {
     /// Returns the `runtime` and `internal_configuration` keys. The caller adds the keys from corosync.conf.
     ///
     /// Source: the key listing of corosync 3.1.7. Omitted are message counts of the services, and keys of services that don't

@@ -1,34 +1,494 @@
-//! The whole protocol stack of a node, with all inputs and outputs that the daemon, the journal and the simulator need.
+//! The [`Stack`]: the Totem engine, and the two optional parts above it, which are the resource
+//! manager and the coordinator of replicas, leaders and shards.
 //!
-//! [`Node`] has no clock, socket or thread. The caller feeds it timed [`Input`]s and carries out its [`Output`]s in order. The
-//! crate `ringwright-runtime` does that over UDP with tokio. Two nodes
-//! given the same inputs at the same times produce the same outputs.
-//!
-//! The node also runs the replicas, leaders and shards of the crate `ringwright`. That part is the module `coordination`.
-//!
-//! With the feature `resources`, which is on by default, a node also has a resource [`manager`].
+//! Each request goes to the part that it is meant for. The stack then passes outputs between the
+//! parts until all are idle.
 
 mod cmap;
-mod config;
 mod io;
 mod member;
-mod node;
 mod resources;
 
-/// The types of the resource manager that [`Input`], [`Output`] and [`Config`] mention. In this build they have no values.
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
+use alloc::vec::Vec;
+use core::ops::ControlFlow::{self, Break, Continue};
+use core::time::Duration;
+
+#[cfg(feature = "resources")]
+pub use ringwright_manager as manager;
+use ringwright_totem::group::{self, JoinError};
+use ringwright_totem::ring::{self, Configuration};
+use ringwright_totem::{
+    Config, ConfigError, Engine, Event, Input, Instant, NodeEntry, NodeId, Output, Rejected,
+    RingId, Stable, Target,
+};
+
+use crate::coordination::{self, Coordinator, RingRequest};
+use crate::direct;
+pub use cmap::Cmap;
+pub use io::{Contact, Effect, Request};
+pub use member::{Member, MemberState};
+use resources::{ResourceManager, Resources};
+
+/// The types of the resource manager that [`Request`] and [`Effect`] mention. In this build they
+/// have no values.
 #[cfg(not(feature = "resources"))]
-#[doc(hidden)]
 pub mod manager {
-    pub use crate::stack::resources::{
-        NoManager as Input, NoManager as Output, NoManager as Settings,
-    };
+    pub use super::resources::{NoManager as Input, NoManager as Output, NoManager as Settings};
 }
 
-pub use cmap::Cmap;
-pub use config::{Config, NodeEntry};
-pub use io::{Input, Output};
-pub use member::{Member, MemberState};
-pub use node::Node;
-#[cfg(feature = "resources")]
-#[doc(hidden)]
-pub use ringwright_manager as manager;
+/// The part of a [`Node`](crate::Node) above its links, which is the part that a journal records.
+/// Only the node changes it.
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct Stack {
+    /// The configuration in force.
+    config: Config,
+    /// The entries of the nodes that a reload has removed from the nodelist.
+    former: Vec<NodeEntry>,
+    /// Totem, votequorum and the process groups.
+    engine: Engine,
+    /// All current and former members.
+    members: BTreeMap<NodeId, Member>,
+    /// True if this partition had quorum when that was last reported.
+    quorate: bool,
+    /// The resource manager; `None` if the configuration has no settings for resources.
+    resources: Option<Resources>,
+    /// Replicas, leaders and shards; `None` until the first input for them.
+    #[cfg_attr(
+        feature = "snapshot",
+        serde(default, skip_serializing_if = "Option::is_none")
+    )]
+    coordinator: Option<Box<Coordinator>>,
+    /// The outputs that the caller hasn't polled yet.
+    #[cfg_attr(feature = "snapshot", serde(skip))]
+    outputs: VecDeque<Effect>,
+}
+
+impl Stack {
+    /// Starts the ring, and a resource manager if there are `settings` for one.
+    pub(crate) fn new(
+        config: Config,
+        settings: Option<manager::Settings>,
+        stable: Stable,
+        seed: u64,
+        now: Instant,
+    ) -> Result<Self, ConfigError> {
+        let engine = Engine::new(config.clone(), stable, seed, now)?;
+        let quorate = config.quorum().is_none() && !config.uses_registry_quorum();
+        let resources = settings.map(|settings| Resources::start(settings, &config, now));
+        let mut stack = Self {
+            config,
+            former: Vec::new(),
+            engine,
+            members: BTreeMap::new(),
+            quorate,
+            resources,
+            coordinator: None,
+            outputs: VecDeque::new(),
+        };
+        stack.take_outputs(now);
+        if let Some(resources) = &stack.resources {
+            resources.join_group(now, &mut stack.engine);
+            stack.take_outputs(now);
+        }
+        Ok(stack)
+    }
+
+    /// Handles a request. After an error, nothing has changed.
+    pub(crate) fn handle(&mut self, now: Instant, request: Request) -> Result<(), Rejected> {
+        if self.engine.has_left() {
+            return match request {
+                Request::Resource(_)
+                | Request::Ring(
+                    Input::Datagram(_)
+                    | Input::Timeout
+                    | Input::Preallocated(_)
+                    | Input::ConservativeTimeouts(_)
+                    | Input::Leave,
+                ) => Ok(()),
+                _ => Err(Rejected::Leaving),
+            };
+        }
+        let result = match request {
+            Request::Ring(input) => match self.coordinate(now, input) {
+                Continue(input) => self.feed(now, input),
+                Break(result) => result,
+            },
+            Request::Coordination(input) => self.feed_coordinator(now, *input),
+            Request::Resource(input) => {
+                if let Some(resources) = &mut self.resources {
+                    resources.handle_input(now, input);
+                } else if let Some(answer) = Resources::refuse(input) {
+                    self.outputs.push_back(Effect::Resource(Box::new(answer)));
+                }
+                Ok(())
+            }
+            Request::StopResources => {
+                if let Some(resources) = &mut self.resources {
+                    resources.stop_all(now);
+                }
+                Ok(())
+            }
+        };
+        if let Some(resources) = &mut self.resources {
+            resources.after_input(now, &mut self.engine);
+        }
+        self.take_outputs(now);
+        self.finish_leaving(now);
+        result
+    }
+
+    /// Passes an input to the coordinator, which the first such input creates.
+    fn feed_coordinator(
+        &mut self,
+        now: Instant,
+        input: coordination::Input,
+    ) -> Result<(), Rejected> {
+        let me = self.config.me().0;
+        let coordinator = self
+            .coordinator
+            .get_or_insert_with(|| Box::new(Coordinator::new(me)));
+        let is_start = matches!(input, coordination::Input::Start(_));
+        let result = coordinator.handle_input(now.since(Instant::ZERO), input);
+        if is_start {
+            self.pass_least_lease();
+        }
+        result
+    }
+
+    /// Passes an input to the coordinator if the input is meant for it. `Continue` returns an input that the rest of the node has to
+    /// handle.
+    fn coordinate(
+        &mut self,
+        now: Instant,
+        input: Input,
+    ) -> ControlFlow<Result<(), Rejected>, Input> {
+        let now = now.since(Instant::ZERO);
+        match (input, &mut self.coordinator) {
+            (Input::Datagram(datagram), coordinator) if direct::is_direct(&datagram) => {
+                if let Some(coordinator) = coordinator {
+                    coordinator.on_datagram(now, &datagram);
+                }
+                Break(Ok(()))
+            }
+            (Input::Timeout, Some(coordinator)) => {
+                coordinator.on_timeout(now);
+                Continue(Input::Timeout)
+            }
+            // The node stays in the ring until the others know that it owns nothing any more.
+            (Input::Leave, Some(coordinator)) if !coordinator.has_left() => {
+                coordinator.leave(now);
+                Break(Ok(()))
+            }
+            // No local process may act in the name of a replica.
+            (Input::JoinGroup { pid, group }, Some(it)) if it.is_process(pid, &group) => {
+                Break(Err(Rejected::Join(JoinError::AlreadyIn)))
+            }
+            (
+                Input::LeaveGroup { pid, group, .. } | Input::Multicast { pid, group, .. },
+                Some(it),
+            ) if it.is_process(pid, &group) => Break(Err(Rejected::NotInGroup)),
+            (input, _) => Continue(input),
+        }
+    }
+
+    /// In a patient ring, makes the leases of leaders and shards as long as the ring's own timeouts, so that a pause that keeps a node in
+    /// the ring costs it nothing.
+    fn pass_least_lease(&mut self) {
+        if let Some(coordinator) = &mut self.coordinator {
+            let timing = self.config.timing();
+            coordinator.set_least_lease(if self.engine.ring().conditions().is_patient {
+                timing.token() + timing.consensus()
+            } else {
+                Duration::ZERO
+            });
+        }
+    }
+
+    /// Passes an input to the resource manager or to the Totem engine.
+    fn feed(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
+        let intercepted = match &mut self.resources {
+            Some(resources) => resources.intercept(now, input, &self.engine, &self.config),
+            None => Continue(input),
+        };
+        match intercepted {
+            Continue(Input::Reconfigure(config)) => self.reconfigure(now, *config),
+            Continue(input) => self.engine.handle_input(now, input),
+            Break(result) => result,
+        }
+    }
+
+    /// Reports the quorum of the embedded cluster's voters, if that replaces votequorum.
+    fn on_registry_quorum(&mut self, quorate: bool) {
+        if self.config.uses_registry_quorum() {
+            self.quorate = quorate;
+            self.outputs
+                .push_back(Effect::Ring(Output::Event(Event::Quorum {
+                    quorate,
+                    members: self.engine.ring().members().to_vec(),
+                    ring_id: self.ring_id(),
+                })));
+        }
+    }
+
+    fn reconfigure(&mut self, now: Instant, config: Config) -> Result<(), Rejected> {
+        let read = Input::Reconfigure(Box::new(config.clone()));
+        self.engine.handle_input(now, read)?;
+        if let Some(resources) = &mut self.resources {
+            resources.reconfigure(&config);
+        }
+        let before = core::mem::replace(&mut self.config, config);
+        self.pass_votes();
+        self.pass_least_lease();
+        self.former.extend_from_slice(before.nodes());
+        let listed = self.config.nodes();
+        self.former
+            .retain(|old| listed.iter().all(|node| node.id != old.id));
+        Ok(())
+    }
+
+    /// Returns the next output to carry out, oldest first.
+    #[inline]
+    pub(crate) fn poll_effect(&mut self) -> Option<Effect> {
+        self.outputs.pop_front()
+    }
+
+    /// Returns the latest time at which to pass [`Input::Timeout`].
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        if self.engine.has_left() {
+            return None;
+        }
+        let manager = self.resources.as_ref().and_then(Resources::poll_timeout);
+        let coordinator = self.coordinator.as_ref().and_then(|it| it.poll_timeout());
+        let coordinator = coordinator.map(|at| Instant::ZERO + at);
+        [self.engine.poll_timeout(), manager, coordinator]
+            .into_iter()
+            .flatten()
+            .min()
+    }
+
+    /// The current configuration.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Returns the entry of a node that is or was in the nodelist.
+    #[must_use]
+    pub fn entry(&self, id: NodeId) -> Option<&NodeEntry> {
+        let mut known = self.config.nodes().iter().chain(self.former.iter().rev());
+        known.find(|node| node.id == id)
+    }
+
+    /// The totem engine.
+    #[must_use]
+    pub fn engine(&self) -> &Engine {
+        &self.engine
+    }
+
+    /// The resource manager, if there is one.
+    #[cfg(feature = "resources")]
+    #[must_use]
+    pub fn manager(&self) -> Option<&manager::Manager> {
+        self.resources.as_ref().map(Resources::manager)
+    }
+
+    /// The node's replicas, leaders and shards; `None` before the first input for them.
+    #[must_use]
+    pub fn coordinator(&self) -> Option<&Coordinator> {
+        self.coordinator.as_deref()
+    }
+
+    /// Checks the invariants of the ring, the replicas and the leases. This takes long, so it is meant for simulations.
+    ///
+    /// # Panics
+    /// If an invariant doesn't hold, which is a bug.
+    pub fn check(&self) {
+        self.engine.check();
+        if let Some(coordinator) = &self.coordinator {
+            coordinator.check();
+        }
+    }
+
+    /// All current and former members.
+    #[must_use]
+    pub fn members(&self) -> &BTreeMap<NodeId, Member> {
+        &self.members
+    }
+
+    /// Returns true if this partition may act, as last published. Always true without a quorum provider.
+    #[must_use]
+    pub fn is_quorate(&self) -> bool {
+        self.quorate
+    }
+
+    /// The current ring, or the one being formed.
+    #[must_use]
+    pub fn ring_id(&self) -> RingId {
+        self.engine.ring().ring_id()
+    }
+
+    fn pass_votes(&mut self) {
+        if let Some(resources) = &mut self.resources {
+            resources.update_votes(&self.engine, &self.config);
+        }
+    }
+
+    /// Leaves the ring once the coordinator and the manager allow it.
+    fn finish_leaving(&mut self, now: Instant) {
+        if self
+            .coordinator
+            .as_mut()
+            .is_some_and(|it| it.finish_leaving())
+        {
+            self.feed(now, Input::Leave)
+                .expect("a node may always leave");
+            self.take_outputs(now);
+        }
+        if self
+            .resources
+            .as_mut()
+            .is_some_and(Resources::finish_leaving)
+        {
+            // Repeated calls have no effect.
+            let _ = self.engine.handle_input(now, Input::Leave);
+            self.take_outputs(now);
+        }
+    }
+
+    /// Passes outputs between the protocol, the coordinator and the manager until none has any left.
+    fn take_outputs(&mut self, now: Instant) {
+        loop {
+            while let Some(output) = self.engine.poll_output() {
+                if let Output::Event(event) = &output {
+                    self.observe(event);
+                }
+                if self.coordinator.is_some() && self.notify_coordinator(now, &output) {
+                    continue;
+                }
+                let Some(resources) = &mut self.resources else {
+                    self.outputs.push_back(Effect::Ring(output));
+                    continue;
+                };
+                if !resources.notify(now, &output, &self.config) {
+                    self.outputs.push_back(Effect::Ring(output));
+                    resources.take_outputs(&mut self.outputs);
+                }
+            }
+            // Nothing follows `Output::Left`: a caller stops there, so its journal would lack the later outputs that a replay finds.
+            let coordinates = self.coordinator.is_some() && !self.engine.has_left();
+            let mut has_fed_ring = coordinates && self.drain_coordinator(now);
+            if let Some(resources) = &mut self.resources {
+                resources.take_outputs(&mut self.outputs);
+                has_fed_ring |= resources.feed_ring(now, &mut self.engine);
+            }
+            if !has_fed_ring {
+                return;
+            }
+        }
+    }
+
+    /// Shows an output of the protocol to the coordinator. Returns true if it was meant for the coordinator alone.
+    fn notify_coordinator(&mut self, now: Instant, output: &Output) -> bool {
+        let (Some(coordinator), now) = (&mut self.coordinator, now.since(Instant::ZERO)) else {
+            return false;
+        };
+        match output {
+            Output::Event(Event::Synchronised(_)) => coordinator.on_ring(now),
+            Output::Event(Event::Ring(ring::Event::Mode(..))) => self.pass_least_lease(),
+            // Replicas send nothing through the ring. A message to one of their groups comes from a foreign process, and is dropped.
+            Output::Group(group::Event::Message { group, .. }) => {
+                return coordinator.is_process(coordination::PID, group);
+            }
+            Output::Group(group::Event::Membership { group, members, .. }) => {
+                let nodes = members.iter().map(|process| process.node.0);
+                return coordinator.on_members(now, group, nodes.collect());
+            }
+            _ => {}
+        }
+        false
+    }
+
+    /// Takes the coordinator's outputs, and passes its requests to the ring as long as the send queue accepts them. Returns true if the
+    /// ring took any.
+    fn drain_coordinator(&mut self, now: Instant) -> bool {
+        let time = now.since(Instant::ZERO);
+        while let Some(output) = self
+            .coordinator
+            .as_mut()
+            .and_then(|it| it.poll_output(time))
+        {
+            match output {
+                coordination::Output::Transmit { to, bytes } => {
+                    let to = Target::Node(NodeId(to));
+                    self.outputs
+                        .push_back(Effect::Ring(Output::Transmit { to, bytes }));
+                }
+                coordination::Output::Quorum(quorate) => self.on_registry_quorum(quorate),
+                output => self
+                    .outputs
+                    .push_back(Effect::Coordination(Box::new(output))),
+            }
+        }
+        let Some(coordinator) = &mut self.coordinator else {
+            return false;
+        };
+        let (pid, mut has_fed_ring) = (coordination::PID, false);
+        while let Some(request) = coordinator.next_ring_request() {
+            let input = match request.clone() {
+                RingRequest::Join(group) => Input::JoinGroup { pid, group },
+                RingRequest::Leave(group) => Input::LeaveGroup {
+                    pid,
+                    group,
+                    died: false,
+                },
+            };
+            match self.engine.handle_input(now, input) {
+                // The request is repeated after the next delivery, which frees space in the queue.
+                Err(Rejected::QueueFull { .. }) => break,
+                // After another error the node is leaving, and the request is no longer needed.
+                Ok(()) | Err(_) => coordinator.ring_request_taken(),
+            }
+            has_fed_ring = true;
+        }
+        has_fed_ring
+    }
+
+    /// Updates the records of the members, and the quorum, from an event of the engine.
+    fn observe(&mut self, event: &Event) {
+        match event {
+            Event::Transitional(Configuration { left, .. }) => {
+                for node in left {
+                    if let Some(member) = self.members.get_mut(node) {
+                        member.state = MemberState::Left;
+                    }
+                }
+            }
+            Event::Regular(Configuration { joined, .. }) => {
+                for &node in joined {
+                    let new = Member {
+                        state: MemberState::Joined,
+                        join_count: 0,
+                        config_version: None,
+                    };
+                    let member = self.members.entry(node).or_insert(new);
+                    member.state = MemberState::Joined;
+                    member.join_count = member.join_count.saturating_add(1);
+                }
+            }
+            Event::ConfigVersion { node, version } => {
+                if let Some(member) = self.members.get_mut(node) {
+                    member.config_version = Some(*version);
+                }
+            }
+            Event::Quorum { quorate, .. } => {
+                self.quorate = *quorate;
+                self.pass_votes();
+            }
+            _ => {}
+        }
+    }
+}

@@ -189,7 +189,7 @@ impl Publisher {
 
     /// Ends a turn of the event loop. New ownerships are only published now, so that the program never sees one before the lease that
     /// covers it.
-    pub(crate) fn flush(&mut self, node: &ringwright_node::unstable::Node) {
+    pub(crate) fn flush(&mut self, node: &ringwright_node::unstable::Stack) {
         if let Some(ownerships) = self.changed_ownerships.take() {
             let count = u32::try_from(ownerships.len()).unwrap_or(u32::MAX);
             metrics::gauge!("ringwright_ownerships", "node" => self.me.to_string()).set(count);
@@ -202,7 +202,7 @@ impl Publisher {
 
     /// Notes the quorum and the members of the ring, unless the registry decides on quorum. Returns
     /// true if they have changed.
-    fn update_votequorum(&mut self, node: &ringwright_node::unstable::Node) -> bool {
+    fn update_votequorum(&mut self, node: &ringwright_node::unstable::Stack) -> bool {
         // Until the new ring is synchronised, the quorum is still the quorum of the old ring.
         if node.config().uses_registry_quorum() || !node.engine().is_synchronised() {
             return false;

@@ -41,10 +41,11 @@ use std::{fmt, io};
 
 use ringwright_map::VecMap;
 use ringwright_node::unstable::manager::Settings;
-use ringwright_node::unstable::{Config, Declaration, Supervisor, explain};
+use ringwright_node::unstable::{Declaration, Supervisor, explain};
 #[doc(inline)]
 pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
-use ringwright_runtime::{BoundKnet, Driver, NodeThread, StartError, Store, host, watch};
+use ringwright_runtime::{BoundKnet, Launch, NodeThread, StartError, Store, host, watch};
+use ringwright_totem::Config;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::address::ParsedAddress;
@@ -141,19 +142,19 @@ impl Prepared {
         let settings = Settings::default()
             .with_unix_at_zero(host::since_1970().as_secs())
             .with_exact_leases(self.addresses.are_exact());
-        let (config, resources) = (
-            config.with_resources(Some(settings)),
-            Some(self.runner.handle()),
-        );
-        let runtime = Driver::start_program(
-            thread,
+        let (resources, program) = (Some(self.runner.handle()), Box::new(self.runner));
+        let launch = Launch::with_resources(
             config,
             host::unique(),
-            transport,
             store,
+            settings,
             self.addresses,
-            Box::new(self.runner),
+            Some(program),
         )?;
+        // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
+        let runtime = launch
+            .on(thread)
+            .start(transport, tokio::sync::watch::channel(true).1)?;
         Ok(Node {
             resources,
             ..Node::new(runtime)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ringwright_node::unstable::Supervisor;
 use ringwright_node::unstable::manager::{self, Manager};
-use ringwright_node::{Event, Outcome, Output, Placement, Task, TaskId};
+use ringwright_node::{Event, Instant, Outcome, Output, Placement, Task, TaskId};
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::{BoxFuture, ProgramResources, host, observer, watch};
 use tokio::sync::{mpsc, oneshot};
@@ -215,7 +215,9 @@ impl ProgramResources for Runner {
         let input = self.supervisor.poll_input(clock.elapsed(), manager);
         while let Some(output) = self.supervisor.poll_output() {
             match output {
-                Output::Lease { resource, until } => self.on_lease(clock, resource, until),
+                Output::Lease { resource, until } => {
+                    self.on_lease(clock, resource, until.since(Instant::ZERO))
+                }
                 Output::Run { id, task, timeout } => self.run(clock, id, task, timeout),
                 Output::Event(Event::Placement(placement)) => {
                     _ = self.placement.send_replace(placement);

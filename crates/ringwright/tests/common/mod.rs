@@ -9,15 +9,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright::corosync::Conf;
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::StoredCib;
-use ringwright_node::unstable::{Config, Node as Core};
 use ringwright_runtime::{
-    Batch, Driver, GroupSession, Knet, MemoryStore, MulticastGroup, Network, NetworkSocket,
+    Batch, GroupSession, Knet, Launch, MemoryStore, MulticastGroup, Network, NetworkSocket,
     NodeHandle, Socket, Store, Transport, Udp,
 };
 use ringwright_totem::group::Event;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{GroupName, LinkHint, NodeId, Stable, Target};
+use ringwright_totem::{Config, GroupName, LinkHint, NodeId, Stable, Target};
 use tokio::sync::{Notify, watch};
 
 /// Maximum duration of a test, only reached if something is broken.
@@ -178,7 +178,7 @@ impl LoopbackCluster {
     }
 
     pub(crate) fn config(&self, me: u8) -> Config {
-        Config::new(me.into(), 1..=3).with_timing(self.timing.clone())
+        Config::new(u32::from(me), 1..=3).with_timing(self.timing.clone())
     }
 
     pub(crate) fn start(&self, me: u8) -> NodeHandle {
@@ -191,14 +191,16 @@ impl LoopbackCluster {
         store: impl Store,
         address: watch::Receiver<bool>,
     ) -> NodeHandle {
-        Driver::start(self.config(me), 7, self.network(me), store, address).unwrap()
+        Launch::new(self.config(me), 7, store)
+            .and_then(|launch| launch.start(self.network(me), address))
+            .unwrap()
     }
 }
 
 /// Returns true if a node is in a synchronised ring of exactly these members.
 pub(crate) fn in_ring_of(
     members: &'static [u32],
-) -> impl Fn(&Core) -> bool + Copy + Send + 'static {
+) -> impl Fn(&Stack) -> bool + Copy + Send + 'static {
     move |node| {
         let ring = node.engine().ring().members().iter().map(|id| id.0);
         ring.eq(members.iter().copied()) && node.engine().is_synchronised()
@@ -284,25 +286,6 @@ impl Store for Disk {
             room?;
             store.save_config(base).await
         }
-    }
-}
-
-/// A transport that keeps its node on the test's runtime, so that the node dies with that runtime.
-pub(crate) struct OnCallersRuntime(pub(crate) Network);
-
-impl Transport for OnCallersRuntime {
-    type Socket = NetworkSocket;
-
-    async fn bind(&mut self) -> io::Result<NetworkSocket> {
-        self.0.bind().await
-    }
-
-    fn reconfigure(&mut self, config: &Config, socket: Option<&mut NetworkSocket>) {
-        self.0.reconfigure(config, socket);
-    }
-
-    fn needs_callers_runtime(&self) -> bool {
-        true
     }
 }
 

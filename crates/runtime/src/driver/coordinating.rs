@@ -1,14 +1,18 @@
 //! The step of the event loop that feeds the node its inputs for replicas, leaders and shards.
 
-use ringwright_node::unstable::{Input, Node};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Request, Stack};
+use ringwright_totem::Input;
 
 use super::Driver;
 use crate::{CoordinationRunner, Ended, Transport};
 
 impl<T: Transport> Driver<T> {
     /// Returns the runner and the node, if the node has started and has a runner.
-    pub(super) fn coordination(&mut self) -> Option<(&mut Box<dyn CoordinationRunner>, &Node)> {
-        self.coordination.as_mut().zip(self.node.as_ref())
+    pub(super) fn coordination(&mut self) -> Option<(&mut Box<dyn CoordinationRunner>, &Stack)> {
+        self.coordination
+            .as_mut()
+            .zip(self.node.as_ref().map(Node::stack))
     }
 
     /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of its outputs.
@@ -18,7 +22,7 @@ impl<T: Transport> Driver<T> {
                 .coordination()
                 .and_then(|(it, node)| it.next_input(node))
             {
-                let result = self.feed(Input::Coordination(Box::new(input)));
+                let result = self.feed(Request::Coordination(Box::new(input)));
                 if let Some(((runner, node), result)) = self.coordination().zip(result) {
                     runner.on_fed(result, node);
                 }

@@ -3,8 +3,9 @@
 
 use std::time::Duration;
 
-use ringwright_node::unstable::{Node, Output};
-use ringwright_totem::{Event, NodeId};
+use ringwright_node::unstable::{Effect, stack_effect};
+use ringwright_node::{Node, Output};
+use ringwright_totem::{self as totem, Event, NodeId, group};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::warn;
@@ -27,29 +28,33 @@ impl<T: Transport> Driver<T> {
     /// Handles all of the node's outputs, in order.
     pub(super) async fn handle_outputs(&mut self) -> Result<(), Ended> {
         while let Some(output) = self.node.as_mut().and_then(Node::poll_output) {
-            if let Some(journal) = &mut self.journal {
-                journal.output(&output);
+            if let Some(journal) = &mut self.journal
+                && let Some(effect) = stack_effect(&output)
+            {
+                journal.output(&effect);
             }
             // Consecutive datagrams are sent together.
-            if !matches!(output, Output::Transmit { .. }) && !self.outgoing.is_empty() {
+            let is_frame = matches!(
+                output,
+                Output::Unstable(Effect::Ring(totem::Output::Transmit { .. }))
+            );
+            if !is_frame && !self.outgoing.is_empty() {
                 self.send_queued().await;
             }
             match output {
-                Output::Store(stable) => self.store(stable).await?,
-                Output::Preallocate(stable) => self.saver.preallocate(stable),
-                Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
-                Output::Group(event) => {
-                    self.feed.send_group(&event);
-                    self.unyielded_deliveries += 1 + payload_len(&event) / 4096;
-                    for member in self.sessions.deliver(event) {
-                        self.on_request(SessionRequest::Leave { member, died: true });
+                Output::Unstable(Effect::Ring(output)) => match output {
+                    totem::Output::Store(stable) => self.store(stable).await?,
+                    totem::Output::Preallocate(stable) => self.saver.preallocate(stable),
+                    totem::Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
+                    totem::Output::Group(event) => {
+                        if self.deliver(event) {
+                            yield_now().await;
+                        }
                     }
-                    if self.unyielded_deliveries >= CONSECUTIVE_DELIVERIES_MAX {
-                        self.unyielded_deliveries = 0;
-                        self.sessions.flush();
-                        yield_now().await;
-                    }
-                }
+                    totem::Output::Event(event) => self.on_event(event),
+                    other => unreachable!("the node promises a form of its own for {other:?}"),
+                },
+                Output::Unstable(effect) => self.on_effect(effect),
                 Output::Drain => {
                     self.batch.clear();
                     if let Some(socket) = &mut self.socket {
@@ -61,24 +66,52 @@ impl<T: Transport> Driver<T> {
                         socket.ping(node);
                     }
                 }
-                Output::Event(event) => self.on_event(event),
-                Output::Resource(output) => {
-                    let resources = self.resources.as_mut().zip(self.node.as_ref());
-                    let (resources, node) =
-                        resources.expect("a node without resources has no manager");
-                    resources.handle_output(self.clock, &mut self.log, &self.feed, node, *output);
-                }
-                Output::Coordination(output) => {
-                    let (runner, node) = self
-                        .coordination()
-                        .expect("only a runner starts the coordinator");
-                    runner.on_output(*output, node);
-                }
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
+                Output::Event(_) => {}
+                other => unreachable!("this node has no part that returns {other:?}"),
             }
         }
         self.send_queued().await;
         Ok(())
+    }
+
+    /// Passes an event to the local processes of its group. Returns true if they should now get a
+    /// turn to read.
+    fn deliver(&mut self, event: group::Event) -> bool {
+        self.feed.send_group(&event);
+        self.unyielded_deliveries += 1 + payload_len(&event) / 4096;
+        for member in self.sessions.deliver(event) {
+            self.on_request(SessionRequest::Leave { member, died: true });
+        }
+        let is_turn = self.unyielded_deliveries >= CONSECUTIVE_DELIVERIES_MAX;
+        if is_turn {
+            self.unyielded_deliveries = 0;
+            self.sessions.flush();
+        }
+        is_turn
+    }
+
+    fn on_effect(&mut self, effect: Effect) {
+        match effect {
+            Effect::Resource(output) => {
+                let resources = self.resources.as_mut().zip(self.node.as_ref());
+                let (resources, node) = resources.expect("a node without resources has no manager");
+                resources.handle_output(
+                    self.clock,
+                    &mut self.log,
+                    &self.feed,
+                    node.stack(),
+                    *output,
+                );
+            }
+            Effect::Coordination(output) => {
+                let (runner, node) = self
+                    .coordination()
+                    .expect("only a runner starts the coordinator");
+                runner.on_output(*output, node);
+            }
+            other => unreachable!("this node has no part that returns {other:?}"),
+        }
     }
 
     /// Sends the queued datagrams. A failure is counted, and logged at most every 10 s.
@@ -106,7 +139,7 @@ impl<T: Transport> Driver<T> {
     }
 
     fn me(&self) -> Option<NodeId> {
-        self.node.as_ref().map(|node| node.config().me())
+        self.node.as_ref().map(|node| node.stack().config().me())
     }
 
     fn on_event(&mut self, event: Event) {

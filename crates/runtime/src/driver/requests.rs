@@ -5,10 +5,11 @@
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
+use ringwright_node::Node;
+use ringwright_node::unstable::Request;
 #[cfg(feature = "resources")]
 use ringwright_node::unstable::manager;
-use ringwright_node::unstable::{Config, Input, Node};
-use ringwright_totem::{Instant, Rejected, Target};
+use ringwright_totem::{Config, Engine, Input, Instant, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;
@@ -19,7 +20,7 @@ use crate::{Counters, Ended, RequestError, Socket, Statistics, Transport};
 impl<T: Transport> Driver<T> {
     fn statistics(&self) -> Statistics {
         let node = self.node.as_ref();
-        let visits = node.and_then(|node| node.engine().ring().visits());
+        let visits = node.and_then(|node| node.stack().engine().ring().visits());
         Statistics {
             since_token: visits.map(|visits| self.clock.now().since(visits.accepted)),
             failed_sends: self.failed_sends,
@@ -72,7 +73,7 @@ impl<T: Transport> Driver<T> {
 
     pub(super) fn on_control(&mut self, control: Option<Control>) -> Result<(), Ended> {
         match control {
-            Some(Control::Query(query)) => query(self.node.as_ref()),
+            Some(Control::Query(query)) => query(self.node.as_ref().map(Node::stack)),
             Some(Control::Until(condition)) => self.conditions.push(condition),
             Some(Control::Call(call, reply)) => {
                 let answer = self.feed(call);
@@ -119,31 +120,30 @@ impl<T: Transport> Driver<T> {
             (_, None) => drop(reply.send(Some(Err(manager::ChangeError::NoManager)))),
             (_, Some(resources)) => {
                 let change = resources.change(change, reply);
-                self.input(Input::Resource(change));
+                self.input(Request::Resource(change));
             }
         }
     }
 
     /// Applies a new configuration, to the node first: if the node refuses it, nothing changes.
     fn reconfigure(&mut self, config: Config) -> Result<(), Rejected> {
-        // The node hasn't started yet. A temporary node checks the configuration, which then replaces the initial one.
-        if let Some(waiting) = &mut self.config {
-            let config = config.with_resources(waiting.resources().cloned());
-            let node = Node::new(config.clone(), self.stable, self.seed, Instant::ZERO);
-            node.map_err(Rejected::Config)?;
+        // The node hasn't started yet. A temporary engine checks the configuration, which then replaces the initial one.
+        if let Some(waiting) = &mut self.setup {
+            Engine::new(config.clone(), waiting.stable, waiting.seed, Instant::ZERO)
+                .map_err(Rejected::Config)?;
             self.transport.reconfigure(&config, None);
             if let Some(resources) = &mut self.resources {
                 resources.set_nodes(config.nodes().to_vec());
             }
-            *waiting = config;
+            waiting.config = config.with_preallocation(true);
             return Ok(());
         }
         self.command(Input::Reconfigure(Box::new(config)))?;
         if let Some(node) = &self.node {
             let socket = self.socket.as_mut();
-            self.transport.reconfigure(node.config(), socket);
+            self.transport.reconfigure(node.stack().config(), socket);
             if let Some(resources) = &mut self.resources {
-                resources.set_nodes(node.config().nodes().to_vec());
+                resources.set_nodes(node.stack().config().nodes().to_vec());
             }
         }
         self.rekey(0);
@@ -178,7 +178,7 @@ impl<T: Transport> Driver<T> {
     /// Notifies handles whose condition has become true.
     pub(super) fn check_conditions(&mut self) {
         if let Some(node) = &self.node {
-            self.conditions.retain_mut(|done| !done(node));
+            self.conditions.retain_mut(|done| !done(node.stack()));
         }
     }
 

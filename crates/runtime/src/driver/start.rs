@@ -1,5 +1,5 @@
-//! The `start` functions of [`Driver`]: they load the stored state, check the configuration, spawn the event loop, and return the
-//! [`NodeHandle`] handle.
+//! [`Launch`] loads the stored state, checks the configuration, spawns the event loop, and returns
+//! the [`NodeHandle`].
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,8 +7,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_node::unstable::{Config, Node as Core};
-use ringwright_totem::{ConfigError, Instant, Stable};
+use ringwright_node::unstable::Setup;
+use ringwright_totem::{Config, ConfigError, Engine, Instant};
 use tokio::sync::{Mutex, watch};
 
 use super::storing::StableSaver;
@@ -37,13 +37,10 @@ pub enum StartError {
 }
 
 /// Everything that a node starts from, except its transport.
-struct Launch {
-    /// The node's configuration, which has been checked.
-    config: Config,
-    /// The node's only source of randomness.
-    seed: u64,
-    /// The state that was loaded from `store`.
-    stable: Stable,
+#[must_use]
+pub struct Launch {
+    /// The node's parts. Its configuration has been checked.
+    setup: Setup,
     /// Keeps state across restarts.
     store: Box<dyn DynStore>,
     /// The store's directory, which is the default for replicas.
@@ -52,173 +49,97 @@ struct Launch {
     resources: Option<Box<dyn ResourceRunner>>,
     /// Records the node's inputs, if that is wanted.
     journal: Option<Box<dyn Recorder>>,
+    /// The thread to run on; `None` for a new thread.
+    thread: Option<NodeThread>,
 }
 
 impl Launch {
-    /// Loads the stored state, and checks the configuration. The result has neither resources nor a journal.
-    fn load(config: Config, seed: u64, mut store: impl Store) -> Result<Self, StartError> {
+    /// Loads the stored state, and checks the configuration of a node that runs no resources.
+    ///
+    /// `seed` is the ring's only source of randomness. It must differ from start to start, or a
+    /// node that has lost its stored state repeats ring ids.
+    ///
+    /// # Errors
+    /// If the configuration is inconsistent, or the store can't be read.
+    pub fn new(config: Config, seed: u64, mut store: impl Store) -> Result<Self, StartError> {
         let stable = store.load().map_err(StartError::Store)?;
-        let stable = stable.or_random_ring_seq(seed);
-        let config = config.with_preallocation(true);
+        let (config, stable) = (
+            config.with_preallocation(true),
+            stable.or_random_ring_seq(seed),
+        );
         // Report configuration errors now, not when the address appears.
-        Core::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
+        Engine::new(config.clone(), stable, seed, Instant::ZERO).map_err(StartError::Config)?;
         Ok(Self {
-            config,
-            seed,
-            stable,
+            setup: Setup::new(config, stable, seed),
             directory: store.directory().map(Into::into),
             store: Box::new(store),
             resources: None,
             journal: None,
+            thread: None,
         })
     }
 
-    /// Like [`Launch::load`], but also loads the stored configuration of resources, which `executor` will run.
+    /// Like [`Launch::new`], for a node with a resource manager, whose actions `executor` carries
+    /// out. This also loads the stored configuration of resources.
     #[cfg(feature = "resources")]
-    fn load_with(
+    pub fn with_resources(
         config: Config,
         seed: u64,
         mut store: impl Store,
+        settings: ringwright_node::unstable::manager::Settings,
         executor: impl crate::Executor,
         program: Option<Box<dyn crate::ProgramResources>>,
     ) -> Result<Self, StartError> {
-        let config = crate::resources::load(config, &mut store).map_err(StartError::Store)?;
-        Ok(Self {
-            resources: Some(Box::new(crate::resources::Resources::new(
-                executor, program,
-            ))),
-            ..Self::load(config, seed, store)?
-        })
+        let stored = store.load_config().map_err(StartError::Store)?;
+        let mut launch = Self::new(config, seed, store)?;
+        launch.setup.resources = Some(settings.with_stored_config(stored));
+        launch.resources = Some(Box::new(crate::resources::Resources::new(
+            executor, program,
+        )));
+        Ok(launch)
     }
-}
 
-impl<T: Transport> Driver<T> {
-    /// Starts a node that runs no resources. The configuration's `resources` are ignored.
-    ///
-    /// The node runs on a thread of its own, so it goes on while the program blocks its runtime. In a simulation there is no other thread,
-    /// and neither is there for a transport that [needs the caller's runtime](Transport::needs_callers_runtime).
+    /// Records the node's inputs in `journal`, unless that is `None`.
+    #[cfg(feature = "journal")]
+    pub fn with_journal(mut self, journal: Option<crate::journal::Journal>) -> Self {
+        self.setup.is_recorded = journal.is_some();
+        self.journal = journal.map(|journal| Box::new(journal) as Box<dyn Recorder>);
+        self
+    }
+
+    /// Runs the node on this thread. By default, the node gets a thread of its own, so that it goes
+    /// on while the program blocks its runtime. In a simulation there is no other thread.
+    pub fn on(mut self, thread: NodeThread) -> Self {
+        self.thread = Some(thread);
+        self
+    }
+
+    /// Spawns the event loop, and returns its handle.
     ///
     /// `address` reports whether the node's own address is on this machine. The node starts when the address first appears; any
     /// earlier, it would form a ring alone. The socket is closed when the address disappears and bound again when it returns;
     /// meanwhile the node keeps running and keeps its queued messages. If nothing monitors the address, pass
     /// `watch::channel(true).1`: binding is then retried every second until it succeeds.
     ///
-    /// `seed` is the node's only source of randomness. It must differ from start to start, or a
-    /// node that has lost its stored state repeats ring ids.
-    ///
     /// # Errors
-    /// If the configuration is inconsistent, the store can't be read, or no thread can be started.
+    /// If no thread can be started.
     ///
     /// # Panics
     /// Panics outside a tokio runtime.
-    pub fn start(
-        config: Config,
-        seed: u64,
+    pub fn start<T: Transport>(
+        mut self,
         transport: T,
-        store: impl Store,
         address: watch::Receiver<bool>,
     ) -> Result<NodeHandle, StartError> {
-        let thread = Self::thread_for(&config, &transport)?;
-        Self::start_on(thread, config, seed, transport, store, address)
-    }
-
-    /// Like [`Driver::start`], on a thread that is already running.
-    pub fn start_on(
-        thread: NodeThread,
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: impl Store,
-        address: watch::Receiver<bool>,
-    ) -> Result<NodeHandle, StartError> {
-        let launch = Launch::load(config.with_resources(None), seed, store)?;
-        Ok(Self::launch(thread, launch, transport, address))
-    }
-
-    /// Starts a thread for the node, unless the transport needs the caller's runtime.
-    fn thread_for(config: &Config, transport: &T) -> Result<NodeThread, StartError> {
-        if transport.needs_callers_runtime() {
-            Ok(NodeThread::of_caller())
-        } else {
-            NodeThread::start(config.me().0).map_err(StartError::Thread)
-        }
-    }
-
-    /// Like [`Driver::start`], but if the configuration has `resources`, the node gets a resource manager whose actions `executor`
-    /// carries out. The stored configuration of resources is loaded here. Needs the feature `resources`.
-    ///
-    /// # Errors
-    /// As [`Driver::start`].
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    #[cfg(feature = "resources")]
-    pub fn start_with(
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: impl Store,
-        address: watch::Receiver<bool>,
-        executor: impl crate::Executor,
-    ) -> Result<NodeHandle, StartError> {
-        let thread = Self::thread_for(&config, &transport)?;
-        let launch = Launch::load_with(config, seed, store, executor, None)?;
-        Ok(Self::launch(thread, launch, transport, address))
-    }
-
-    /// Like [`Driver::start_with`], on a thread that is already running, for a program with resources of its own. The node's address isn't
-    /// monitored.
-    #[cfg(feature = "resources")]
-    pub fn start_program(
-        thread: NodeThread,
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: impl Store,
-        executor: impl crate::Executor,
-        program: Box<dyn crate::ProgramResources>,
-    ) -> Result<NodeHandle, StartError> {
-        let launch = Launch::load_with(config, seed, store, executor, Some(program))?;
-        Ok(Self::launch(
-            thread,
-            launch,
-            transport,
-            watch::channel(true).1,
-        ))
-    }
-
-    /// Like [`Driver::start_with`], but also records the node's inputs in `journal`. With `None`, nothing is recorded.
-    ///
-    /// The node runs on the caller's runtime: this is for the daemon, whose main thread is the node's own.
-    ///
-    /// # Errors
-    /// As [`Driver::start`].
-    ///
-    /// # Panics
-    /// Panics outside a tokio runtime.
-    #[cfg(feature = "journal")]
-    pub fn start_recorded(
-        config: Config,
-        seed: u64,
-        transport: T,
-        store: impl Store,
-        address: watch::Receiver<bool>,
-        executor: impl crate::Executor,
-        journal: Option<crate::journal::Journal>,
-    ) -> Result<NodeHandle, StartError> {
-        let launch = Launch {
-            journal: journal.map(|journal| Box::new(journal) as Box<dyn Recorder>),
-            ..Launch::load_with(config, seed, store, executor, None)?
+        let thread = match self.thread.take() {
+            Some(thread) => thread,
+            None => NodeThread::start(self.setup.config.me().0).map_err(StartError::Thread)?,
         };
-        Ok(Self::launch(
-            NodeThread::of_caller(),
-            launch,
-            transport,
-            address,
-        ))
+        Ok(Driver::launch(thread, self, transport, address))
     }
+}
 
-    /// Spawns the event loop, and returns its handle.
+impl<T: Transport> Driver<T> {
     fn launch(
         thread: NodeThread,
         launch: Launch,
@@ -228,15 +149,14 @@ impl<T: Transport> Driver<T> {
         let runtime = thread.runtime();
         let _entered = runtime.enter();
         let Launch {
-            config,
-            seed,
-            stable,
+            setup,
             store,
             directory,
             resources,
             journal,
+            ..
         } = launch;
-        let me = config.me();
+        let me = setup.config.me();
         let (outbox, inbox) = channels();
         let feed = Feed::new();
         let ended_tx = crate::watch::Sender::new(None);
@@ -252,9 +172,7 @@ impl<T: Transport> Driver<T> {
         };
         let driver = Self {
             clock,
-            seed,
-            config: Some(config),
-            stable,
+            setup: Some(setup),
             node: None,
             alarm: transport.alarm(),
             transport,

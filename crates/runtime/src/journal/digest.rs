@@ -3,9 +3,9 @@
 
 use std::fmt::{self, Write};
 
-use ringwright_node::unstable::Output;
-use ringwright_totem::Target;
+use ringwright_node::unstable::{Effect, manager};
 use ringwright_totem::group::{Event, Process};
+use ringwright_totem::{Output, Target};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A running digest of outputs: equal runs have equal digests.
@@ -14,7 +14,24 @@ pub struct Digest(pub u64);
 
 impl Digest {
     /// Adds an output to the digest.
-    pub fn output(&mut self, output: &Output) {
+    pub fn output(&mut self, effect: &Effect) {
+        match effect {
+            Effect::Ring(output) => self.of_ring(output),
+            Effect::Coordination(output) => self.debug(12, output),
+            Effect::Resource(output) => match &**output {
+                // The `Debug` output would contain the whole configuration twice.
+                manager::Output::Store(config) => {
+                    self.number(8);
+                    self.bytes(config.encode().as_bytes());
+                }
+                output => self.debug(9, output),
+            },
+            // A replay has no links.
+            Effect::Link(_) | Effect::KeyChange(_) | Effect::Contact(_) => {}
+        }
+    }
+
+    fn of_ring(&mut self, output: &Output) {
         match output {
             Output::Store(stable) | Output::Preallocate(stable) => {
                 self.number(if matches!(output, Output::Store(_)) {
@@ -49,16 +66,7 @@ impl Digest {
                 self.number(node.0.into());
             }
             Output::Event(event) => self.debug(6, event),
-            Output::Coordination(output) => self.debug(12, output),
             Output::Left => self.number(7),
-            Output::Resource(output) => match &**output {
-                // The `Debug` output would contain the whole configuration twice.
-                ringwright_node::unstable::manager::Output::Store(config) => {
-                    self.number(8);
-                    self.bytes(config.encode().as_bytes());
-                }
-                output => self.debug(9, output),
-            },
         }
     }
 

@@ -1,7 +1,8 @@
 //! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-explain` reads them.
 
-use ringwright_node::unstable::{Config, Input};
-use ringwright_totem::{Instant, Stable};
+use ciborium::Value;
+use ringwright_node::unstable::{Request, Setup, manager};
+use ringwright_totem::{Config, Instant, Stable};
 use serde::{Deserialize, Serialize};
 
 use crate::Counters;
@@ -55,13 +56,65 @@ pub struct Continuation {
 
 /// A node's start.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(into = "RecordedStart", try_from = "RecordedStart")]
 pub struct Start {
     /// The node's configuration.
     pub config: Config,
+    /// The settings of its resource manager.
+    pub resources: Option<manager::Settings>,
     /// State stored by an earlier run.
     pub stable: Stable,
     /// Seed of its randomness.
     pub seed: u64,
+}
+
+impl Start {
+    /// Returns the parts of the recorded node, without its links.
+    #[must_use]
+    pub fn setup(&self) -> Setup {
+        Setup::new(self.config.clone(), self.stable, self.seed)
+            .with_resources(self.resources.clone())
+    }
+}
+
+/// A [`Start`] in format 1, which has the manager's settings in the configuration's map.
+#[derive(Serialize, Deserialize)]
+struct RecordedStart {
+    config: Value,
+    stable: Stable,
+    seed: u64,
+}
+
+/// The key of the manager's settings in that map.
+const RESOURCES: &str = "resources";
+
+impl From<Start> for RecordedStart {
+    fn from(start: Start) -> Self {
+        let mut config = Value::serialized(&start.config).expect("CBOR has all its types");
+        let resources = Value::serialized(&start.resources).expect("CBOR has all its types");
+        let fields = config.as_map_mut().expect("a struct becomes a map");
+        fields.insert(fields.len() - 1, (RESOURCES.into(), resources));
+        Self {
+            config,
+            stable: start.stable,
+            seed: start.seed,
+        }
+    }
+}
+
+impl TryFrom<RecordedStart> for Start {
+    type Error = ciborium::value::Error;
+
+    fn try_from(start: RecordedStart) -> Result<Self, Self::Error> {
+        let mut fields = start.config.as_map().into_iter().flatten();
+        let resources = fields.find(|(key, _)| key.as_text() == Some(RESOURCES));
+        Ok(Self {
+            config: start.config.deserialized()?,
+            resources: resources.map_or(Ok(None), |(_, value)| value.deserialized())?,
+            stable: start.stable,
+            seed: start.seed,
+        })
+    }
 }
 
 /// A checkpoint at which a replay is compared with the recorded node.
@@ -81,7 +134,7 @@ pub enum Record {
     /// A snapshot of the node, in CBOR.
     Snapshot(Vec<u8>),
     /// The node received an input.
-    Input(Input),
+    Input(Request),
     /// A checkpoint with the digest.
     Checkpoint(Checkpoint),
     /// An event on the node's host.

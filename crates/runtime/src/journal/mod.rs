@@ -22,11 +22,11 @@
 //! |---|---|
 //! | 0 head | CBOR of [`Head`] |
 //! | 1 start | CBOR of [`Start`] |
-//! | 2 snapshot | CBOR of `Node` |
+//! | 2 snapshot | CBOR of `Stack` |
 //! | 3 datagram | its bytes |
 //! | 4 datagram | its difference from the last short one with the same fourth byte, a frame's type: see `delta` |
 //! | 5 timeout | nothing |
-//! | 6 input | CBOR of any other `Input` |
+//! | 6 input | CBOR of any other `Input` of the ring, or of another kind of `Request` |
 //! | 7 checkpoint | CBOR of [`Checkpoint`] |
 //! | 8 host | CBOR of [`HostEvent`] |
 //! | 9 end | the reason, as text |
@@ -45,11 +45,10 @@ pub mod opening;
 mod part;
 mod recorder;
 
+pub use crate::optional::HostEvent;
 pub use digest::Digest;
 pub use error::{Damage, JournalError};
 pub use files::{JOURNAL_SIZE_DEFAULT, JOURNAL_SIZE_MIN, parts};
 pub use head::{Checkpoint, Continuation, FORMAT, Head, Record, Start};
 pub use part::{PartWriter, cbor, kind, part_with_records};
 pub use recorder::Journal;
-
-pub use crate::optional::HostEvent;

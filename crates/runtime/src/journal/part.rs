@@ -1,7 +1,7 @@
 //! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the thread that writes the files.
 
-use ringwright_node::unstable::Input;
-use ringwright_totem::Instant;
+use ringwright_node::unstable::Request;
+use ringwright_totem::{Input, Instant};
 use serde::Serialize;
 
 use super::chain::{Chain, put_varint};
@@ -114,10 +114,10 @@ impl PartWriter {
         self.end(kind::HOST);
     }
 
-    pub(super) fn input(&mut self, at: Instant, input: &Input) {
+    pub(super) fn input(&mut self, at: Instant, request: &Request) {
         self.begin(at);
-        match input {
-            Input::Datagram(datagram) => {
+        match request {
+            Request::Ring(Input::Datagram(datagram)) => {
                 if let Some(delta) = self.references.encode(datagram) {
                     self.body.extend_from_slice(&delta);
                     self.end(kind::DELTA);
@@ -126,7 +126,11 @@ impl PartWriter {
                     self.end(kind::DATAGRAM);
                 }
             }
-            Input::Timeout => self.end(kind::TIMEOUT),
+            Request::Ring(Input::Timeout) => self.end(kind::TIMEOUT),
+            Request::Ring(input) => {
+                cbor(input, &mut self.body);
+                self.end(kind::INPUT);
+            }
             other => {
                 cbor(other, &mut self.body);
                 self.end(kind::INPUT);

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use ringwright_node::unstable::{Config, Input, Node, Output};
-use ringwright_totem::{Event, Instant, Stable};
+use ringwright_node::unstable::{Effect, Request, Setup, Stack};
+use ringwright_totem::{Event, Instant, Output};
 use tracing::warn;
 
 use super::digest::Digest;
@@ -23,7 +23,7 @@ const PARTS: u64 = 8;
 /// Maximum time to wait for the disk when the node ends.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
 
-/// Records one run of a node: pass it to [`Driver::start_recorded`](crate::Driver::start_recorded).
+/// Records one run of a node: pass it to [`Launch::with_journal`](crate::Launch::with_journal).
 ///
 /// A thread writes the files; the node's loop only queues bytes, at most 16 MiB. If the disk is too slow, inputs are skipped,
 /// which is logged, and a new part continues from a snapshot once there is room. If the disk is full or fails, that is logged
@@ -42,8 +42,6 @@ pub struct Journal {
     part: Option<PartWriter>,
     /// Length of the part's head and start or snapshot, in bytes.
     opening_len: u64,
-    /// The input that the node is processing, with its time. It is recorded once the node has accepted it.
-    pending: Option<(Instant, Input)>,
     /// The node's time at the last call.
     now: Instant,
     /// How many inputs were recorded and missed so far.
@@ -78,7 +76,6 @@ impl Journal {
             number,
             part: None,
             opening_len: 0,
-            pending: None,
             now: Instant::ZERO,
             reached: Continuation::default(),
             digest: Digest::default(),
@@ -92,7 +89,7 @@ impl Journal {
     }
 
     /// Begins a new part, with a snapshot of `node` if the node is already running.
-    fn begin_part(&mut self, node: Option<&Node>) {
+    fn begin_part(&mut self, node: Option<&Stack>) {
         let head = Head {
             life: self.life,
             part: self.number,
@@ -145,19 +142,17 @@ impl Journal {
 }
 
 impl Recorder for Journal {
-    fn start(&mut self, now: Instant, config: &Config, stable: Stable, seed: u64) {
+    fn start(&mut self, now: Instant, setup: &Setup) {
         self.now = now;
         self.started = true;
         if let Some(part) = &mut self.part {
-            let config = config.clone();
-            part.start(
-                now,
-                &Start {
-                    config,
-                    stable,
-                    seed,
-                },
-            );
+            let start = Start {
+                config: setup.config.clone(),
+                resources: setup.resources.clone(),
+                stable: setup.stable,
+                seed: setup.seed,
+            };
+            part.start(now, &start);
             self.opening_len = part.written();
         }
     }
@@ -169,30 +164,24 @@ impl Recorder for Journal {
         }
     }
 
-    fn begin_input(&mut self, now: Instant, input: &Input) {
+    fn input(&mut self, now: Instant, request: &Request) {
         self.now = now;
-        self.pending = Some((now, input.clone()));
-    }
-
-    fn end_input(&mut self, accepted: bool) {
-        if let Some((now, input)) = self.pending.take().filter(|_| accepted) {
-            self.reached.inputs += 1;
-            match &mut self.part {
-                Some(part) => part.input(now, &input),
-                None => self.reached.missed += 1,
-            }
+        self.reached.inputs += 1;
+        match &mut self.part {
+            Some(part) => part.input(now, request),
+            None => self.reached.missed += 1,
         }
     }
 
-    fn output(&mut self, output: &Output) {
-        self.digest.output(output);
+    fn output(&mut self, effect: &Effect) {
+        self.digest.output(effect);
         self.checkpoint_due |= matches!(
-            output,
-            Output::Event(Event::Regular(_) | Event::Quorum { .. })
+            effect,
+            Effect::Ring(Output::Event(Event::Regular(_) | Event::Quorum { .. }))
         );
     }
 
-    fn end_turn(&mut self, node: Option<&Node>, counters: Counters) {
+    fn end_turn(&mut self, node: Option<&Stack>, counters: Counters) {
         self.counters = counters;
         if self.part.is_none() {
             if self.started && self.files.is_half_empty() {
@@ -228,12 +217,9 @@ impl Recorder for Journal {
     }
 }
 
-/// Writes the remaining records. If the node has panicked, this includes the input that caused the panic.
+/// Writes the remaining records.
 impl Drop for Journal {
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            self.end_input(true);
-        }
         self.flush();
         self.files.close(TIME_LIMIT);
     }

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::unstable::coordination::Topic;
+use ringwright_node::unstable::Topic;
 use ringwright_node::unstable::knet::{
     Event, Input, Knet as Protocol, Output, PacketType, Rekey, Slots,
 };

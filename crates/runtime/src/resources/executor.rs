@@ -3,12 +3,11 @@
 //!
 //! The daemon implements it with the kernel and OCF agents, and the simulations implement it with a model.
 
-use ringwright_node::unstable::NodeEntry;
 use ringwright_node::unstable::manager::RevocationNonce;
 use ringwright_node::unstable::manager::resource::{
     Action, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
-use ringwright_totem::NodeId;
+use ringwright_totem::{NodeEntry, NodeId};
 use tokio::time::Instant;
 
 /// Carries out the resource manager's actions on this host.

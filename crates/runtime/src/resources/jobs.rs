@@ -4,12 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ringwright_node::unstable::NodeEntry;
 use ringwright_node::unstable::manager::resource::{
     Action, AttemptId, Execution, ExitCode, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
 use ringwright_node::unstable::manager::{Input, RevocationNonce};
-use ringwright_totem::NodeId;
+use ringwright_totem::{NodeEntry, NodeId};
 use tokio::sync::oneshot;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};

@@ -1,6 +1,6 @@
 //! Connects the sans-IO resource manager to the event loop (feature `resources`).
 //!
-//! The manager's outputs become tasks on the program's [`Executor`], or writes to the [`Store`]. Their results are fed back to the manager
+//! The manager's outputs become tasks on the program's [`Executor`], or writes to the [`Store`](crate::Store). Their results are fed back to the manager
 //! as inputs.
 
 mod change;
@@ -10,19 +10,19 @@ mod saver;
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::io;
 use std::task::{Context, Poll};
 
+use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::{Change, Event, Input, Manager, Output};
-use ringwright_node::unstable::{Config, Node, NodeEntry};
+use ringwright_totem::NodeEntry;
 
+use crate::BoxFuture;
 use crate::clock::Clock;
 use crate::feed::{Feed, NodeEvent};
 use crate::log::Log;
 use crate::optional::ResourceRunner;
 use crate::request::ChangeReply;
 use crate::store::SharedStore;
-use crate::{BoxFuture, Store};
 use jobs::Jobs;
 use saver::ConfigSaver;
 
@@ -55,15 +55,6 @@ pub(crate) struct Resources<E> {
     last_change: u64,
 }
 
-/// Loads the stored configuration of resources for a node that has a manager.
-pub(crate) fn load(config: Config, store: &mut impl Store) -> io::Result<Config> {
-    let Some(settings) = config.resources().cloned() else {
-        return Ok(config);
-    };
-    let settings = settings.with_stored_config(store.load_config()?);
-    Ok(config.with_resources(Some(settings)))
-}
-
 impl<E: Executor> Resources<E> {
     pub(crate) fn new(executor: E, program: Option<Box<dyn ProgramResources>>) -> Self {
         Self {
@@ -93,7 +84,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
         })
     }
 
-    fn program_input(&mut self, clock: Clock, node: &Node) -> Option<Input> {
+    fn program_input(&mut self, clock: Clock, node: &Stack) -> Option<Input> {
         self.program.as_mut()?.next_input(clock, node.manager()?)
     }
 
@@ -113,7 +104,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
         clock: Clock,
         log: &mut Log,
         feed: &Feed,
-        node: &Node,
+        node: &Stack,
         output: Output,
     ) {
         let output = match self.program.as_mut().zip(node.manager()) {

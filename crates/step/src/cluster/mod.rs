@@ -67,7 +67,7 @@ impl ScriptedCluster {
     /// # Panics
     /// Panics if the node isn't running.
     #[must_use]
-    pub fn node(&self, node: u32) -> &ringwright_node::unstable::Node {
+    pub fn node(&self, node: u32) -> &ringwright_node::unstable::Stack {
         self.world.node(NodeId(node)).expect("the node is running")
     }
 

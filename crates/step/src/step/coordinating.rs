@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ringwright_node::unstable::{Input, coordination};
+use ringwright_node::unstable::{Request, coordination};
 use ringwright_totem::{Instant, NodeId};
 
 use super::Step;
@@ -11,7 +11,7 @@ use super::Step;
 impl Step {
     /// Passes an input to a node's replicas, leaders and shards, unless the node is off or paused.
     pub fn coordinate(&mut self, id: NodeId, input: coordination::Input) {
-        self.input(id, Input::Coordination(Box::new(input)));
+        self.input(id, Request::Coordination(Box::new(input)));
     }
 
     /// Returns the outputs of all nodes' replicas, leaders and shards since the last call, in their order.

@@ -5,15 +5,15 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
-use ringwright_node::unstable::{Input, Node};
-use ringwright_totem::{LinkHint, NodeId, Stable};
+use ringwright_node::unstable::Setup;
+use ringwright_totem::{Input, LinkHint, NodeId, Stable};
 
 use super::Step;
 use super::host::{Daemon, LATE_MAX, Running};
-use super::links::Links;
+use super::links::own_links;
 use crate::history::RecordKind;
 use crate::host::{Bound, Exit};
-use crate::implementation::{Implementation, InterfacePoll, PollOutcome};
+use crate::implementation::{Implementation, InterfacePoll, Libknet, PollOutcome};
 use crate::script::{QdeviceChange, Store};
 use crate::settings;
 use crate::start::{Boot, Start};
@@ -91,16 +91,23 @@ impl Step {
             knet,
             implementation,
         } = boot;
-        let config = config
-            .with_resources(self.manager_settings(id))
-            .with_preallocation(implementation == Implementation::Ringwright);
+        let resources = self.manager_settings(id);
+        let config = config.with_preallocation(implementation == Implementation::Ringwright);
         let now = self.host(id).clock.local(now);
         self.note_timers(&config, knet.as_ref());
-        let links = match knet.map(|knet| Links::new(now, &config, &knet, implementation)) {
-            Some(None) => return self.end(id, RecordKind::Ended(Exit::Status(8))),
-            links => links.flatten(),
-        };
-        let Ok(node) = Node::new(config, stable, seed, now) else {
+        let mut setup = Setup::new(config, stable, seed).with_resources(resources);
+        let mut libknet = None;
+        match knet {
+            Some(knet) if implementation == Implementation::Ringwright => {
+                setup.links = own_links(now, &setup.config, &knet);
+                if setup.links.is_none() {
+                    return self.end(id, RecordKind::Ended(Exit::Status(8)));
+                }
+            }
+            Some(knet) => libknet = Some(Box::new(Libknet::new(now, setup.config.me(), &knet))),
+            None => {}
+        }
+        let Ok(node) = setup.start(now) else {
             return self.end(id, RecordKind::Ended(Exit::Status(8)));
         };
         self.record_event(id, RecordKind::Bound(address));
@@ -110,7 +117,7 @@ impl Step {
             node,
             implementation,
             interface_poll,
-            links,
+            libknet,
         };
         self.host(id).daemon = Daemon::Runs(Box::new(running));
         self.change_qdevice(id, QdeviceChange::Start);
@@ -149,7 +156,10 @@ impl Step {
         let Some(node) = self.host(id).responsive_node() else {
             return;
         };
-        for input in [Input::Timeout, Input::Leave] {
+        for input in [
+            ringwright_node::Input::Timeout,
+            ringwright_node::Input::Shutdown,
+        ] {
             node.handle_input(now, input)
                 .expect("a node that has left accepts these inputs");
         }
@@ -159,7 +169,7 @@ impl Step {
     /// Makes a daemon shut down gracefully. A paused daemon ignores the request.
     pub(super) fn leave(&mut self, id: NodeId) {
         if self.host(id).responsive_node().is_some() {
-            self.input(id, Input::Leave);
+            self.handle_input(id, ringwright_node::Input::Shutdown);
         } else if !self.host(id).paused {
             // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
             self.end(id, RecordKind::Left);
@@ -190,7 +200,7 @@ impl Step {
             return;
         };
         let read = Input::Reconfigure(Box::new(config.clone()));
-        if node.handle_input(now, read).is_ok() {
+        if node.handle_request(now, read).is_ok() {
             self.network.set_sockets(id, sockets);
             self.network.bind(id, bound);
             self.change_links(id, &config, knet.as_ref());

@@ -8,8 +8,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Input;
-use ringwright_totem::{DeviceCall, DeviceName, Event, Instant, NodeId, QuorumCall};
+use ringwright_totem::{DeviceCall, DeviceName, Event, Input, Instant, NodeId, QuorumCall};
 
 use super::Step;
 use crate::device::{Client, Options, Reply, Request, Ring, Server, Wire};

@@ -3,8 +3,7 @@
 //! A node either waits for the write, or preallocates a sequence in the background. The script can make the disk slow, or crash the node
 //! during a write.
 
-use ringwright_node::unstable::Input;
-use ringwright_totem::{NodeId, Stable};
+use ringwright_totem::{Input, NodeId, Stable};
 
 use super::Step;
 use crate::history::RecordKind;

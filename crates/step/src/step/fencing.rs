@@ -5,7 +5,7 @@ use ringwright_node::unstable::manager::Input as Answer;
 use ringwright_node::unstable::manager::resource::{
     AttemptId, ExitCode, FenceOperation, Fencing, Outcome,
 };
-use ringwright_node::unstable::{Input, Node};
+use ringwright_node::unstable::{Request, Stack};
 use ringwright_totem::NodeId;
 
 use super::Step;
@@ -26,7 +26,7 @@ impl Step {
     /// resource.
     pub(super) fn watch_fencing(&mut self, by: NodeId, request: &Fencing) {
         let target = request.target.as_deref().unwrap_or("");
-        let manager = self.node(by).and_then(Node::manager);
+        let manager = self.node(by).and_then(Stack::manager);
         let (Some(id), Some(manager)) = (self.named(by, target), manager) else {
             return;
         };
@@ -62,7 +62,7 @@ impl Step {
     /// Passes a fence device's answer to the node that asked.
     pub(super) fn report_fencing(&mut self, by: NodeId, attempt: AttemptId, code: ExitCode) {
         let outcome = Outcome::done(code);
-        self.input(by, Input::Resource(Answer::Done { attempt, outcome }));
+        self.input(by, Request::Resource(Answer::Done { attempt, outcome }));
     }
 
     /// Cuts a machine's power, so that it loses its daemon and all resources. With `reboots`, it starts again after the environment's

@@ -4,14 +4,15 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
-use ringwright_node::unstable::Node;
+use ringwright_node::Node;
+use ringwright_node::unstable::{Links, Stack};
 use ringwright_totem::ring::PhaseName;
 use ringwright_totem::{Instant, LinkHint, Stable};
 
-use super::links::{Links, ReceivedDatagram};
+use super::links::ReceivedDatagram;
 use crate::history::Incarnation;
 use crate::host::{Clock, PacketInFlight};
-use crate::implementation::{Implementation, InterfacePoll};
+use crate::implementation::{Implementation, InterfacePoll, Libknet};
 use crate::setup::Machine;
 use crate::start::Boot;
 
@@ -50,8 +51,8 @@ pub(super) struct Running {
     pub(super) late: Duration,
     /// The interface poll of implementations that fall back to 127.0.0.1.
     pub(super) interface_poll: Option<InterfacePoll>,
-    /// The knet links below the node; `None` without knet.
-    pub(super) links: Option<Links>,
+    /// The model of libknet below a node without links, on a machine that runs corosync with knet.
+    pub(super) libknet: Option<Box<Libknet>>,
 }
 
 /// The kinds of deadline that a host can have.
@@ -116,7 +117,7 @@ impl Running {
 
     /// Returns true if the node is alone or has no operational ring. Only then does corosync 2.x poll its interface.
     fn is_searching(&self) -> bool {
-        let ring = self.node.engine().ring();
+        let ring = self.node.stack().engine().ring();
         ring.phase() != PhaseName::Operational || ring.members().len() <= 1
     }
 }
@@ -156,8 +157,8 @@ impl StepHost {
     }
 
     /// Returns the node, if it was started.
-    pub(super) fn node(&self) -> Option<&Node> {
-        Some(&self.running()?.node)
+    pub(super) fn node(&self) -> Option<&Stack> {
+        Some(self.running()?.node.stack())
     }
 
     /// Returns the daemon, if it has started its node.
@@ -186,12 +187,18 @@ impl StepHost {
         }
     }
 
-    /// Returns the links of a daemon that uses knet, if it handles inputs.
-    pub(super) fn links(&mut self) -> Option<&mut Links> {
+    /// Returns the model of libknet, if the daemon has one and handles inputs.
+    pub(super) fn libknet(&mut self) -> Option<&mut Libknet> {
         match &mut self.daemon {
-            Daemon::Runs(running) if !self.paused => running.links.as_mut(),
+            Daemon::Runs(running) if !self.paused => running.libknet.as_deref_mut(),
             _ => None,
         }
+    }
+
+    /// Returns true if the daemon uses knet, and handles inputs.
+    pub(super) fn has_links(&self) -> bool {
+        let running = self.running().filter(|_| !self.paused);
+        running.is_some_and(|running| running.libknet.is_some() || running.node.links().is_some())
     }
 
     /// Returns its next action and when it is due.
@@ -208,6 +215,7 @@ impl StepHost {
             Daemon::Runs(running) => {
                 let timeout = running
                     .node
+                    .stack()
                     .poll_timeout()
                     .filter(|_| !running.is_send_only());
                 let timeout = timeout.map(|at| {
@@ -217,8 +225,10 @@ impl StepHost {
                 let poll = running.interface_poll.as_ref();
                 let poll = poll.and_then(|poll| poll.deadline(now, running.is_searching()));
                 let poll = poll.map(|at| (at, HostAction::Poll));
-                let links = running.links.as_ref();
-                let links = links.and_then(|links| links.poll_timeout(self.clock.local(now)));
+                let links = match &running.libknet {
+                    Some(libknet) => libknet.poll_timeout(self.clock.local(now)),
+                    None => running.node.links().and_then(Links::poll_timeout),
+                };
                 let links = links.map(|at| (self.clock.global(at).max(now), HostAction::Links));
                 let disk = self.writing.map(|(at, _)| (at.max(now), HostAction::Disk));
                 let next_actions = [timeout, poll, links, disk];

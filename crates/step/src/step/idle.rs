@@ -6,9 +6,8 @@
 use std::time::Duration;
 
 use ringwright_conf as conf;
-use ringwright_node::unstable::Config;
-use ringwright_totem::Instant;
 use ringwright_totem::ring::PhaseName;
+use ringwright_totem::{Config, Instant};
 
 use super::Step;
 use super::host::StepHost;
@@ -96,8 +95,11 @@ impl Step {
         let running = || self.hosts.values().filter_map(StepHost::running);
         let count = running().count();
         running().all(|running| {
-            let ring = running.node.engine().ring();
-            running.links.is_none() && ring.members().len() == count && ring.is_settled()
+            let ring = running.node.stack().engine().ring();
+            running.libknet.is_none()
+                && running.node.links().is_none()
+                && ring.members().len() == count
+                && ring.is_settled()
         })
     }
 }
@@ -110,15 +112,15 @@ fn is_alone(host: &StepHost) -> bool {
 fn is_host_idle(host: &StepHost) -> bool {
     match host.running() {
         Some(running) => {
-            let phase = running.node.engine().ring().phase();
+            let phase = running.node.stack().engine().ring().phase();
             !host.paused
                 && !running.is_send_only()
                 && host.writing.is_none()
                 // A coordinator renews its leases all the time, so it is never idle.
-                && running.node.coordinator().is_none()
+                && running.node.stack().coordinator().is_none()
                 && phase == PhaseName::Operational
                 // The node forgets a stall after some time on its own clock, which doesn't advance during skipped time.
-                && !running.node.engine().ring().remembers_stall()
+                && !running.node.stack().engine().ring().remembers_stall()
         }
         None => host.is_off(),
     }

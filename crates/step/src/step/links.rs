@@ -1,19 +1,20 @@
-//! The knet layer between a simulated node and the network.
+//! Connects the knet links of a simulated daemon with the network.
 //!
-//! If a daemon uses knet, its node's frames pass through [`Links`], and changes of link state come back to the node as hints. Daemons with
-//! udp or udpu bypass this module.
+//! A ringwright node has its own links. On a machine that runs corosync, the model of libknet
+//! drives a node without links. Daemons with udp or udpu bypass this module.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf as conf;
-use ringwright_node::unstable as node;
-use ringwright_node::unstable::knet::{Input, Knet, Output, Slots};
-use ringwright_totem::{Instant, LinkHint, NodeId};
+use ringwright_node::unstable::knet::{Input, Output};
+use ringwright_node::unstable::{LinkSettings, Links};
+use ringwright_totem::{self as totem, Config, Instant, NodeId};
 
 use super::Step;
 use crate::host::PacketInFlight;
-use crate::implementation::{Implementation, Libknet};
+use crate::implementation::Libknet;
 
 /// The longest IP packet that an interface sends.
 const INTERFACE_MTU: u16 = 1500;
@@ -27,137 +28,89 @@ pub(super) struct ReceivedDatagram {
     pub(super) bytes: Bytes,
 }
 
-/// All links of a daemon: ringwright's own code, or the model of libknet.
-#[derive(Debug)]
-pub(super) enum Links {
-    /// ringwright's production knet.
-    Ringwright(Box<Knet>),
-    /// The model of libknet, for machines that run corosync.
-    Corosync(Box<Libknet>),
+/// Returns the settings of a ringwright node's links. The network compares keys, so nothing is
+/// encrypted.
+fn settings(config: &Config, knet: &conf::Knet) -> LinkSettings {
+    let (links, _) = conf::settings::links_of(knet, config.me(), config.timing().token());
+    LinkSettings::new(links, None)
 }
 
-impl Links {
-    /// Creates links that are down. The network compares keys, so nothing is encrypted.
-    pub(super) fn new(
-        now: Instant,
-        config: &node::Config,
-        knet: &conf::Knet,
-        implementation: Implementation,
-    ) -> Option<Self> {
-        let me = config.me();
-        if implementation != Implementation::Ringwright {
-            return Some(Self::Corosync(Box::new(Libknet::new(now, me, knet))));
-        }
-        let (links, _) = ringwright_conf::settings::links_of(knet, me, config.timing().token());
-        // The start time seeds the packet numbers, so that each process of a node begins with different ones.
-        let mut seed = [0; 32];
-        seed[..8].copy_from_slice(&now.as_nanos().to_le_bytes());
-        let knet = Knet::new(now, links, Slots::new(None, &seed)).ok()?;
-        Some(Self::Ringwright(Box::new(knet)))
-    }
-
-    /// Applies the links of a changed file.
-    fn reconfigure(&mut self, now: Instant, config: &node::Config, knet: &conf::Knet) {
-        let me = config.me();
-        match self {
-            Self::Ringwright(own) => {
-                let token = config.timing().token();
-                let (links, _) = ringwright_conf::settings::links_of(knet, me, token);
-                // The daemon has already validated the file.
-                let _ = own.handle_input(now, Input::Reconfigure(links));
-            }
-            Self::Corosync(libknet) => libknet.reconfigure(now, me, knet),
-        }
-    }
-
-    fn handle_input(&mut self, now: Instant, input: Input<'_>) {
-        match self {
-            Self::Ringwright(knet) => {
-                // Only a message to a node that has just left the nodelist is refused.
-                let _ = knet.handle_input(now, input);
-            }
-            Self::Corosync(libknet) => libknet.handle_input(now, input),
-        }
-    }
-
-    fn poll_output(&mut self) -> Option<Output> {
-        match self {
-            Self::Ringwright(knet) => knet.poll_output(),
-            Self::Corosync(libknet) => libknet.poll_output(),
-        }
-    }
-
-    pub(super) fn poll_timeout(&self, now: Instant) -> Option<Instant> {
-        match self {
-            Self::Ringwright(knet) => knet.poll_timeout(),
-            Self::Corosync(libknet) => libknet.poll_timeout(now),
-        }
-    }
+/// Creates the links of a ringwright node; `None` if it refuses their settings.
+pub(super) fn own_links(now: Instant, config: &Config, knet: &conf::Knet) -> Option<Links> {
+    // The start time seeds the packet numbers, so that each process of a node begins with different ones.
+    let mut seed = [0; 32];
+    seed[..8].copy_from_slice(&now.as_nanos().to_le_bytes());
+    Links::new(settings(config, knet), &seed, now, Duration::ZERO).ok()
 }
 
 impl Step {
-    /// Passes an input to the links of a daemon. Returns false if it has none.
-    pub(super) fn link_input(&mut self, id: NodeId, input: Input<'_>) -> bool {
-        for input in self.through_links(id, input) {
-            self.input(id, input);
+    /// Passes an input to the links of a daemon, and carries out what follows.
+    pub(super) fn link_input(&mut self, id: NodeId, input: Input<'_>) {
+        for message in self.pass_to_links(id, input) {
+            self.input(id, totem::Input::Datagram(message));
         }
-        self.host(id).links().is_some()
+        if self.host(id).libknet().is_none() && self.host(id).has_links() {
+            self.carry_out(id);
+        }
     }
 
-    /// Passes an input to the links, carries out their outputs, and returns the resulting inputs of the node.
-    fn through_links(&mut self, id: NodeId, input: Input<'_>) -> Vec<node::Input> {
+    /// Passes an input to the links of a daemon. Returns the messages that the model of libknet
+    /// delivers; a node's own links keep theirs until its outputs are polled.
+    fn pass_to_links(&mut self, id: NodeId, input: Input<'_>) -> Vec<Bytes> {
         let now = self.host(id).clock.local(self.now);
-        let mut inputs = Vec::new();
-        let Some(links) = self.host(id).links() else {
-            return inputs;
-        };
-        let hint = node::Input::LinkHint;
-        links.handle_input(now, input);
-        while let Some(output) = self.host(id).links().and_then(Links::poll_output) {
+        let mut messages = Vec::new();
+        if let Some(libknet) = self.host(id).libknet() {
+            libknet.handle_input(now, input);
+        } else if let Some(node) = self.host(id).responsive_node() {
+            match input {
+                Input::Datagram { link, from, bytes } => {
+                    let from = SocketAddr::new(from, 0);
+                    node.handle_input(now, ringwright_node::Input::Datagram { link, from, bytes })
+                        .expect("a datagram is never refused");
+                }
+                report => node.handle_link_input(now, report),
+            }
+        }
+        while let Some(output) = self.host(id).libknet().and_then(Libknet::poll_output) {
             match output {
                 Output::Transmit {
                     link, to, bytes, ..
-                } => {
-                    let headers = if to.is_ipv6() { 48 } else { 28 };
-                    let (to, mtu) = (to.ip(), INTERFACE_MTU);
-                    if bytes.len() + headers <= usize::from(mtu) {
-                        self.transmit_on(id, link, to, &bytes);
-                    } else if let Some(links) = self.host(id).links() {
-                        links.handle_input(now, Input::TooLong { link, to, mtu });
-                    }
-                }
-                Output::Deliver { message, .. } => inputs.push(node::Input::Datagram(message)),
-                Output::Relayed(peer) => inputs.push(hint(LinkHint::Relayed(peer))),
-                Output::SlowReassembly(peer) => inputs.push(hint(LinkHint::SlowReassembly(peer))),
-                Output::Gone(peer) => inputs.push(hint(LinkHint::ProcessGone(peer))),
-                Output::PortReported(peer) => inputs.push(hint(LinkHint::PortReported(peer))),
-                Output::Restarted(peer) => inputs.push(hint(LinkHint::Restarted(peer))),
-                Output::Event(ringwright_node::unstable::knet::Event::LinkUp { node, .. }) => {
-                    inputs.push(hint(LinkHint::ProcessUp(node)));
-                }
-                Output::Event(_) => {}
+                } => self.transmit_on(id, link, to, &bytes),
+                Output::Deliver { message, .. } => messages.push(message),
+                other => unreachable!("libknet has no {other:?}"),
             }
         }
-        inputs
+        messages
     }
 
-    fn transmit_on(&mut self, from: NodeId, link: u8, to: IpAddr, bytes: &Bytes) {
-        let Self {
-            now,
-            network,
-            flights,
-            ..
-        } = self;
-        network.send_on(*now, (from, link), to, bytes, |at, flight| {
-            flights.push(at, flight);
-        });
+    /// Sends a datagram on a link, or reports that it is too long for the interface.
+    pub(super) fn transmit_on(&mut self, from: NodeId, link: u8, to: SocketAddr, bytes: &Bytes) {
+        let headers = if to.is_ipv6() { 48 } else { 28 };
+        let (to, mtu) = (to.ip(), INTERFACE_MTU);
+        if bytes.len() + headers > usize::from(mtu) {
+            let (now, report) = (
+                self.host(from).clock.local(self.now),
+                Input::TooLong { link, to, mtu },
+            );
+            if let Some(libknet) = self.host(from).libknet() {
+                libknet.handle_input(now, report);
+            } else if let Some(node) = self.host(from).responsive_node() {
+                node.handle_link_input(now, report);
+            }
+            return;
+        }
+        let flights = &mut self.flights;
+        self.network
+            .send_on(self.now, (from, link), to, bytes, |at, flight| {
+                flights.push(at, flight)
+            });
     }
 
-    /// Passes a datagram from a daemon's socket to its knet links, or straight to its node if it has none.
+    /// Passes a datagram from a daemon's socket to its knet links, or straight to its ring if it has none.
     pub(super) fn read(&mut self, id: NodeId, arrived: ReceivedDatagram) {
         let ReceivedDatagram { path, bytes } = arrived;
         let Some((link, from)) = path else {
-            return self.input(id, node::Input::Datagram(bytes));
+            return self.input(id, totem::Input::Datagram(bytes));
         };
         let bytes = &mut bytes.to_vec()[..];
         self.link_input(id, Input::Datagram { link, from, bytes });
@@ -168,8 +121,11 @@ impl Step {
         while let Some(ReceivedDatagram { path, bytes }) = self.host(id).read_socket() {
             if let Some((link, from)) = path {
                 let bytes = &mut bytes.to_vec()[..];
-                self.through_links(id, Input::Datagram { link, from, bytes });
+                self.pass_to_links(id, Input::Datagram { link, from, bytes });
             }
+        }
+        if let Some(node) = self.host(id).responsive_node() {
+            node.discard_messages();
         }
     }
 
@@ -200,16 +156,14 @@ impl Step {
     }
 
     /// Applies the links of a changed file.
-    pub(super) fn change_links(
-        &mut self,
-        id: NodeId,
-        config: &node::Config,
-        knet: Option<&conf::Knet>,
-    ) {
+    pub(super) fn change_links(&mut self, id: NodeId, config: &Config, knet: Option<&conf::Knet>) {
         let now = self.host(id).clock.local(self.now);
         self.note_timers(config, knet);
-        if let (Some(links), Some(knet)) = (self.host(id).links(), knet) {
-            links.reconfigure(now, config, knet);
+        let Some(knet) = knet else { return };
+        if let Some(libknet) = self.host(id).libknet() {
+            libknet.reconfigure(now, config.me(), knet);
+        } else if let Some(node) = self.host(id).responsive_node() {
+            node.reconfigure_links(now, settings(config, knet));
         }
     }
 }

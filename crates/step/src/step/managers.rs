@@ -1,7 +1,7 @@
 //! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and find out which machines hold a resource.
 
 use ringwright_node::unstable::manager::{self, ChangeError, CibVersion, Manager};
-use ringwright_node::unstable::{Input, Node};
+use ringwright_node::unstable::{Request, Stack};
 use ringwright_totem::NodeId;
 
 use super::Step;
@@ -16,7 +16,7 @@ impl Step {
     /// Panics if the node isn't running or has no resource manager.
     #[must_use]
     pub fn manager(&self, node: u32) -> &Manager {
-        let manager = self.node(NodeId(node)).and_then(Node::manager);
+        let manager = self.node(NodeId(node)).and_then(Stack::manager);
         manager.unwrap_or_else(|| panic!("node {node} has no resource manager"))
     }
 
@@ -44,7 +44,7 @@ impl Step {
     pub fn is_whole(&self) -> bool {
         let all = self.hosts.len();
         self.hosts.values().all(|host| {
-            let manager = host.node().and_then(Node::manager);
+            let manager = host.node().and_then(Stack::manager);
             manager.is_some_and(|m| m.is_quorate() && m.is_idle() && m.members().len() == all)
         })
     }
@@ -94,7 +94,7 @@ impl Step {
         request: impl FnOnce(u64) -> manager::Input,
     ) -> u64 {
         let id = self.resources.new_id();
-        self.input(node, Input::Resource(request(id)));
+        self.input(node, Request::Resource(request(id)));
         id
     }
 

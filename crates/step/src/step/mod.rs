@@ -25,9 +25,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::{Input, Node, Output, coordination, manager};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Effect, Request, Stack, coordination, knet, manager};
 use ringwright_totem::ring::{self, GatherReason, PhaseName};
-use ringwright_totem::{Event, GroupName, Instant, LinkHint, NodeId, Target, group};
+use ringwright_totem::{Event, GroupName, Input, Instant, LinkHint, NodeId, Output, Target, group};
 
 use crate::Rng;
 use crate::history::{
@@ -241,7 +242,7 @@ impl World for Step {
 impl Step {
     /// Returns a running node for inspection.
     #[must_use]
-    pub fn node(&self, node: NodeId) -> Option<&Node> {
+    pub fn node(&self, node: NodeId) -> Option<&Stack> {
         self.hosts.get(&node)?.node()
     }
 
@@ -365,7 +366,7 @@ impl Step {
             HostAction::Timeout => self.time_out(node),
             HostAction::Disk => self.finish_write(node),
             HostAction::Links => {
-                self.link_input(node, ringwright_node::unstable::knet::Input::Timeout);
+                self.link_input(node, knet::Input::Timeout);
             }
         }
     }
@@ -441,7 +442,7 @@ impl Step {
     /// Returns true if a daemon asks its kernel to report refused datagrams.
     fn hears_refusals(&mut self, id: NodeId) -> bool {
         let host = self.host(id);
-        host.links().is_some() || host.implementation().hears_refusals()
+        host.has_links() || host.implementation().hears_refusals()
     }
 
     /// Notifies a node of a refusal or of the answer to a ping.
@@ -457,6 +458,8 @@ impl Step {
         let host = self.host(flight.to);
         if host.paused {
             host.hints.insert(hint);
+        } else if flight.kind == FlightKind::Pong {
+            self.handle_input(flight.to, ringwright_node::Input::Pong(node));
         } else {
             self.input(flight.to, Input::LinkHint(hint));
         }
@@ -473,12 +476,22 @@ impl Step {
     }
 
     /// Passes an input to a node, unless it is off or paused. A rejected input is dropped: simulated clients don't retry.
-    fn input(&mut self, id: NodeId, input: Input) {
+    fn input(&mut self, id: NodeId, input: impl Into<Request>) {
         let now = self.now;
         let host = self.host(id);
         let now = host.clock.local(now);
         if let Some(node) = host.responsive_node() {
-            let _ = node.handle_input(now, input);
+            let _ = node.handle_request(now, input);
+            self.carry_out(id);
+        }
+    }
+
+    /// Like [`Step::input`], for an input of the promised API.
+    fn handle_input(&mut self, id: NodeId, input: ringwright_node::Input<'_>) {
+        let now = self.host(id).clock.local(self.now);
+        if let Some(node) = self.host(id).responsive_node() {
+            node.handle_input(now, input)
+                .expect("the engine makes no mistakes");
             self.carry_out(id);
         }
     }
@@ -498,7 +511,7 @@ impl Step {
             group: group.clone(),
             payload: payload(message, len),
         };
-        if node.handle_input(local, multicast).is_ok() {
+        if node.handle_request(local, multicast).is_ok() {
             self.history.sent.push(SentMessage {
                 incarnation,
                 pid,
@@ -513,46 +526,63 @@ impl Step {
 
     /// Carries out a node's outputs in order, and stops if the node ends.
     fn carry_out(&mut self, id: NodeId) {
+        use ringwright_node::Output;
         while let Some(output) = self.host(id).responsive_node().and_then(Node::poll_output) {
             match output {
-                Output::Store(stable) => self.store(id, stable),
-                Output::Preallocate(stable) => self.reserve(id, stable),
-                Output::Transmit { to, bytes } => self.transmit(id, to, &bytes),
-                Output::Group(event) => self.record_group_event(id, event),
+                Output::Transmit(datagram) => {
+                    self.transmit_on(id, datagram.link, datagram.to, &datagram.bytes)
+                }
                 Output::Drain => self.drain(id),
                 Output::Ping(node) => {
                     self.ping(id, node);
-                    self.link_input(id, ringwright_node::unstable::knet::Input::Check(node));
-                }
-                Output::Event(event) => {
-                    let incarnation = self.host(id).incarnation;
-                    let phase = phase_entered(&event);
-                    let reload = matches!(event, Event::Reload { .. });
-                    self.notify_qdevice(id, &event);
-                    if event == Event::Ring(ring::Event::Gather(GatherReason::TokenLost)) {
-                        self.on_token_loss(id);
-                    }
-                    self.history
-                        .record(self.now, incarnation, RecordKind::Event(event));
-                    if let Some(phase) = phase {
-                        self.fire_triggers(id, phase);
-                    }
-                    if reload {
-                        self.reload(id);
+                    if self.host(id).libknet().is_some() {
+                        self.link_input(id, knet::Input::Check(node));
                     }
                 }
-                Output::Resource(request) => self.serve(id, *request),
-                Output::Coordination(output) => self.coordinated.push((id, *output)),
                 Output::Left => {
                     self.assert_silent(id);
                     self.end(id, RecordKind::Left);
                 }
+                Output::Unstable(Effect::Ring(output)) => self.on_ring_output(id, output),
+                Output::Unstable(Effect::Resource(request)) => self.serve(id, *request),
+                Output::Unstable(Effect::Coordination(output)) => {
+                    self.coordinated.push((id, *output))
+                }
+                Output::Unstable(_) | Output::Event(_) => {}
+                other => unreachable!("a daemon's node doesn't return {other:?}"),
             }
         }
         if cfg!(debug_assertions)
             && let Some(node) = self.host(id).node()
         {
             node.engine().check();
+        }
+    }
+
+    fn on_ring_output(&mut self, id: NodeId, output: Output) {
+        match output {
+            Output::Store(stable) => self.store(id, stable),
+            Output::Preallocate(stable) => self.reserve(id, stable),
+            Output::Transmit { to, bytes } => self.transmit(id, to, &bytes),
+            Output::Group(event) => self.record_group_event(id, event),
+            Output::Event(event) => {
+                let incarnation = self.host(id).incarnation;
+                let phase = phase_entered(&event);
+                let reload = matches!(event, Event::Reload { .. });
+                self.notify_qdevice(id, &event);
+                if event == Event::Ring(ring::Event::Gather(GatherReason::TokenLost)) {
+                    self.on_token_loss(id);
+                }
+                self.history
+                    .record(self.now, incarnation, RecordKind::Event(event));
+                if let Some(phase) = phase {
+                    self.fire_triggers(id, phase);
+                }
+                if reload {
+                    self.reload(id);
+                }
+            }
+            other => unreachable!("the node promises a form of its own for {other:?}"),
         }
     }
 
@@ -567,14 +597,13 @@ impl Step {
         }
     }
 
-    /// Sends a frame through the node's knet links if it has any, and otherwise directly.
+    /// Sends a frame, unless the node's own links have done that.
     fn transmit(&mut self, from: NodeId, to: Target, bytes: &Bytes) {
         self.history.digest.bytes(bytes);
         let message = &bytes[..];
-        if self.link_input(
-            from,
-            ringwright_node::unstable::knet::Input::Send { to, message },
-        ) {
+        if self.host(from).libknet().is_some() {
+            return self.link_input(from, knet::Input::Send { to, message });
+        } else if self.host(from).has_links() {
             return;
         }
         let Self {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ringwright_node::unstable::Input;
+use ringwright_node::unstable::Request;
 use ringwright_node::unstable::manager::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::unstable::manager::{
     Change, Input as Answer, Output, RevocationNonce, Settings, StoredCib,
@@ -272,14 +272,14 @@ impl Step {
                     until,
                     renewal,
                 };
-                self.input(id, Input::Resource(answer));
+                self.input(id, Request::Resource(answer));
             }
             Work::AwaitNetwork(attempt) => self.await_network(id, attempt),
             Work::Revoke(attempt, node, ticket, until) => {
                 self.revoke(id, attempt, node, ticket, until);
             }
             Work::Revoked(attempt) => {
-                self.input(id, Input::Resource(Answer::Revoked { attempt }));
+                self.input(id, Request::Resource(Answer::Revoked { attempt }));
             }
             Work::Store(base) => self.store_base(id, base),
             Work::Fence(attempt, request) => self.fence(id, attempt, &request),
@@ -307,7 +307,7 @@ impl Step {
         };
         self.on_started(id, action, &outcome);
         let attempt = action.attempt;
-        self.input(id, Input::Resource(Answer::Done { attempt, outcome }));
+        self.input(id, Request::Resource(Answer::Done { attempt, outcome }));
     }
 
     /// Reports success once the machine is connected, and otherwise checks again later.
@@ -316,7 +316,7 @@ impl Step {
             return self.schedule_job(self.now + REQUEST_INTERVAL, id, Work::AwaitNetwork(attempt));
         }
         let outcome = Outcome::done(ExitCode::Ok);
-        self.input(id, Input::Resource(Answer::Done { attempt, outcome }));
+        self.input(id, Request::Resource(Answer::Done { attempt, outcome }));
     }
 
     fn set_attribute(&mut self, id: NodeId) {
@@ -338,7 +338,7 @@ impl Step {
         }
         let mark = base.mark();
         executor.base = Some(base);
-        self.input(id, Input::Resource(Answer::Stored(mark)));
+        self.input(id, Request::Resource(Answer::Stored(mark)));
     }
 
     /// Asks the kernel of `node` to release its leases, whatever the state of its daemon. The request and its confirmation may be lost. An

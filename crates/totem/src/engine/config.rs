@@ -1,7 +1,9 @@
 //! The configuration of an [`Engine`](crate::Engine), which it gets at startup and again on each reload. The crate `ringwright-conf`
 //! builds it from corosync.conf.
 
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::net::IpAddr;
 
 use crate::ring::timing::Timing;
 use crate::{NodeId, quorum, wire};
@@ -13,6 +15,50 @@ pub const NET_MTU_DEFAULT: usize = 1500 - 2 * wire::MCAST_HEADER_LEN;
 /// datagrams end 29 bytes earlier.
 pub const NET_MTU_RANGE: core::ops::RangeInclusive<usize> =
     206..=wire::DATAGRAM_MAX - 2 * wire::MCAST_HEADER_LEN;
+
+/// An entry of the nodelist.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+pub struct NodeEntry {
+    /// `nodelist.node.nodeid`.
+    pub id: NodeId,
+    /// `nodelist.node.name`, or empty.
+    pub name: String,
+    /// `nodelist.node.ring0_addr`, as displayed.
+    pub address: String,
+    /// Addresses of all links, the first link's first. Datagrams go there, and no resource may use any of these addresses.
+    pub links: Vec<IpAddr>,
+}
+
+impl From<&NodeId> for NodeEntry {
+    fn from(id: &NodeId) -> Self {
+        id.0.into()
+    }
+}
+
+impl From<u32> for NodeEntry {
+    /// Returns the entry of a node with this id, and without a name and addresses.
+    fn from(id: u32) -> Self {
+        Self {
+            id: NodeId(id),
+            name: String::new(),
+            address: String::new(),
+            links: Vec::new(),
+        }
+    }
+}
+
+impl NodeEntry {
+    /// Returns the node's name in a CIB: its own name, or else its id.
+    #[must_use]
+    pub fn cib_name(&self) -> String {
+        if self.name.is_empty() {
+            self.id.to_string()
+        } else {
+            self.name.clone()
+        }
+    }
+}
 
 /// The configuration of a node: its id, the nodelist, and corosync's defaults for whatever isn't set. [`Engine::new`](crate::Engine::new)
 /// and [`Input::Reconfigure`](crate::Input::Reconfigure) refuse invalid values with a [`ConfigError`].
@@ -37,33 +83,43 @@ pub const NET_MTU_RANGE: core::ops::RangeInclusive<usize> =
 pub struct Config {
     /// This node's id.
     pub(super) me: NodeId,
-    /// The ids of all nodes, in the order of the nodelist.
-    pub(super) nodes: Vec<NodeId>,
+    /// The nodelist, in order.
+    nodes: Vec<NodeEntry>,
     /// The ring's timers and constants.
     pub(super) timing: Timing,
     /// The maximum size of a packet, in bytes.
     pub(super) net_mtu: usize,
     /// `totem.config_version`; 0 for none.
     pub(super) config_version: u64,
+    /// True if the transport drops datagrams from addresses outside the nodelist.
+    block_unlisted: bool,
     /// The options of votequorum; `None` without a quorum provider.
     pub(super) quorum: Option<quorum::Options>,
+    /// True if quorum comes from the embedded cluster's voters instead of votequorum.
+    uses_registry_quorum: bool,
     /// True if ring sequence numbers are stored in the background before they are needed.
     pub(super) preallocates: bool,
 }
 
 impl Config {
     /// Returns the configuration of node `me`, which must be one of `nodes`, the whole nodelist in order: 1 to 384 different ids above
-    /// 0.
+    /// 0, or entries with names and addresses.
     #[must_use]
-    pub fn new(me: NodeId, nodes: &[NodeId]) -> Self {
+    pub fn new<N: Into<NodeEntry>>(
+        me: impl Into<NodeId>,
+        nodes: impl IntoIterator<Item = N>,
+    ) -> Self {
+        let nodes: Vec<_> = nodes.into_iter().map(Into::into).collect();
         Self {
-            me,
-            nodes: nodes.to_vec(),
+            me: me.into(),
             timing: Timing::new(nodes.len()),
             net_mtu: NET_MTU_DEFAULT,
             config_version: 0,
-            quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.0))),
+            block_unlisted: true,
+            quorum: Some(quorum::Options::new(nodes.iter().map(|node| node.id.0))),
+            uses_registry_quorum: false,
             preallocates: false,
+            nodes,
         }
     }
 
@@ -89,12 +145,33 @@ impl Config {
         self
     }
 
+    /// Sets whether the transport drops datagrams from addresses outside the nodelist. Default: yes. Source:
+    /// `totem.block_unlisted_ips`.
+    #[must_use]
+    pub fn with_block_unlisted(mut self, block: bool) -> Self {
+        self.block_unlisted = block;
+        self
+    }
+
     /// Sets votequorum's options, or `None` for no provider: every node is then always quorate. This can't change while the node runs.
     /// Default: votequorum with a vote for each node. Source: section `quorum`.
     #[must_use]
     pub fn with_quorum(mut self, options: Option<quorum::Options>) -> Self {
         self.quorum = options;
         self
+    }
+
+    /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no quorum until
+    /// [`Request::Coordination`](crate::stack::Input::Coordination) has started its cluster.
+    #[must_use]
+    pub fn with_registry_quorum(mut self) -> Self {
+        (self.quorum, self.uses_registry_quorum) = (None, true);
+        self
+    }
+
+    /// Returns true after [`Config::with_registry_quorum`].
+    pub fn uses_registry_quorum(&self) -> bool {
+        self.uses_registry_quorum
     }
 
     /// Declares that the caller carries out [`Output::Preallocate`](crate::Output::Preallocate), which stores ring sequence numbers in the
@@ -114,8 +191,31 @@ impl Config {
 
     /// Returns the nodelist, in order.
     #[must_use]
-    pub fn nodes(&self) -> &[NodeId] {
+    pub fn nodes(&self) -> &[NodeEntry] {
         &self.nodes
+    }
+
+    pub(super) fn ids(&self) -> Vec<NodeId> {
+        self.nodes.iter().map(|node| node.id).collect()
+    }
+
+    /// Returns true if a node may become a voter. If quorum comes from the voters, the nodelist follows them, so any node may.
+    #[must_use]
+    pub fn admits(&self, id: NodeId) -> bool {
+        self.uses_registry_quorum || self.nodes.iter().any(|node| node.id == id)
+    }
+
+    /// Returns a node's name in a CIB: its name in the nodelist, or else its id.
+    #[must_use]
+    pub fn name_of(&self, id: NodeId) -> String {
+        let entry = self.nodes.iter().find(|node| node.id == id);
+        entry.map_or_else(|| id.to_string(), NodeEntry::cib_name)
+    }
+
+    /// Returns true if the transport drops datagrams from addresses outside the nodelist.
+    #[must_use]
+    pub fn block_unlisted(&self) -> bool {
+        self.block_unlisted
     }
 
     /// Returns the ring's timers and constants.
@@ -177,7 +277,7 @@ impl Config {
     }
 
     pub(super) fn check_nodes(&self) -> Result<(), ConfigError> {
-        let Self { me, nodes, .. } = self;
+        let (me, nodes) = (&self.me, self.ids());
         let mut sorted = nodes.clone();
         sorted.sort_unstable();
         sorted.dedup();

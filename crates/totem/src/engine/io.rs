@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::config::{Config, ConfigError};
 use crate::group::{self, JoinError, Undeliverable};
-use crate::ring::{self, Cause, Configuration, LinkHint, Target};
+use crate::ring::{self, Configuration, LinkHint, Target};
 use crate::wire::service::cfg;
 use crate::wire::service::cpg::GroupName;
 use crate::wire::service::votequorum::DeviceName;
@@ -53,14 +53,10 @@ pub enum Input {
     LinkHint(LinkHint),
     /// The write that [`Output::Preallocate`] asked for has completed. The number is its ring sequence.
     Preallocated(u64),
-    /// Something on this node has begun or ceased to need corosync's timeouts (a patient ring). The members are told before any later
-    /// message of this node.
-    NeedsPatience {
-        /// [`Cause::Program`], [`Cause::Services`] or [`Cause::Addresses`].
-        cause: Cause,
-        /// True if the need has begun, and false if it has ended.
-        applies: bool,
-    },
+    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences nodes that leave the
+    /// membership. The whole ring is then [patient](crate::ring::Mode), so that a short pause
+    /// fences nobody. The members are told before any later message of this node.
+    ConservativeTimeouts(bool),
     /// A local process joins a group.
     JoinGroup {
         /// The process.

@@ -27,10 +27,10 @@ pub use crate::ring::Target;
 use crate::ring::{self, AdvertisedMode, Cause, Configuration, PhaseName, Ring, RingConfig};
 use crate::sync::{Action, ConfigVersion, Sync};
 use crate::wire::Arena;
-use crate::wire::service::cpg::{GroupName, Reason};
-use crate::wire::service::{CMAP, CPG, Message, QUORUM, VOTEQUORUM, cfg, cpg};
+use crate::wire::service::cpg::{self, GroupName, Reason};
+use crate::wire::service::{CMAP, CPG, Message, QUORUM, VOTEQUORUM, cfg};
 use crate::{Instant, NodeId};
-pub use config::{Config, ConfigError, NET_MTU_DEFAULT, NET_MTU_RANGE};
+pub use config::{Config, ConfigError, NET_MTU_DEFAULT, NET_MTU_RANGE, NodeEntry};
 pub use io::{DeviceCall, Event, Input, Output, PAYLOAD_MAX, QuorumCall, Rejected, Stable};
 use queues::{Place, SendQueues};
 
@@ -105,14 +105,15 @@ impl Engine {
         let stable = Stable {
             ring_seq: ring::sequence_after_restart(stable.ring_seq),
         };
+        let nodes = config.ids();
         let Config {
             me,
-            nodes,
             timing,
             net_mtu,
             config_version,
             quorum,
             preallocates: reserves,
+            ..
         } = config;
         let mut outputs = VecDeque::new();
         let mut votes = None;
@@ -183,7 +184,7 @@ impl Engine {
             | Input::LinkHint(_)
             | Input::Leave
             | Input::Preallocated(_)
-            | Input::NeedsPatience { .. }
+            | Input::ConservativeTimeouts(_)
                 if self.left =>
             {
                 return Ok(());
@@ -194,7 +195,7 @@ impl Engine {
             Input::Timeout => self.on_timeout(),
             Input::LinkHint(hint) => self.ring.handle_link_hint(now, hint, &mut self.queues),
             Input::Preallocated(seq) => self.ring.handle_preallocated(now, seq, &mut self.queues),
-            Input::NeedsPatience { cause, applies } => self.set_need(cause, applies),
+            Input::ConservativeTimeouts(applies) => self.set_need(Cause::Program, applies),
             Input::Leave => self.leave(),
             // The remaining inputs are requests of local clients, which a leaving node no longer accepts.
             _ if self.leaving.is_some() || self.left => return Err(Rejected::Leaving),
@@ -232,6 +233,16 @@ impl Engine {
             self.settle();
         }
         Ok(())
+    }
+
+    /// Like [`Input::ConservativeTimeouts`], for the resource manager: `cause` is
+    /// [`Cause::Services`] or [`Cause::Addresses`].
+    pub fn set_patience(&mut self, now: Instant, cause: Cause, applies: bool) {
+        self.now = now;
+        if !self.left {
+            self.set_need(cause, applies);
+            self.settle();
+        }
     }
 
     /// Returns the next output, oldest first.

@@ -47,8 +47,8 @@ impl Engine {
     /// forming.
     pub(super) fn reconfigure(&mut self, config: Box<Config>) -> Result<(), Rejected> {
         self.check_reloaded(&config).map_err(Rejected::Config)?;
-        let Config { nodes, timing, .. } = &*config;
-        self.ring.reconfigure(self.now, nodes, timing);
+        self.ring
+            .reconfigure(self.now, &config.ids(), &config.timing);
         let needs_no_majority = config
             .quorum
             .as_ref()

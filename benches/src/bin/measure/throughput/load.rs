@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf::term::{Failure, Outcome};
-use ringwright_node::unstable::Node as Core;
+use ringwright_node::unstable::Stack;
 use ringwright_run::bench::sample::float;
 use ringwright_runtime::from_conf::settings;
-use ringwright_runtime::{Driver, FileStore, NodeHandle};
+use ringwright_runtime::{FileStore, Launch, NodeHandle};
 use ringwright_totem::group::Event;
 use ringwright_totem::{GroupName, NodeId};
 use tokio::sync::watch;
@@ -79,12 +79,14 @@ fn start(me: NodeId) -> Result<NodeHandle, Failure> {
     let settings = settings(&config, me).map_err(Failure::new)?;
     let store = FileStore::open(STATE, me)?;
     let address = watch::channel(true).1;
-    Driver::start(settings.node, 1, settings.transport, store, address).map_err(Failure::new)
+    Launch::new(settings.node, 1, store)
+        .and_then(|launch| launch.start(settings.transport, address))
+        .map_err(Failure::new)
 }
 
 async fn embedded(load: &Load, node: &NodeHandle) -> Result<(), Failure> {
     let nodes = load.nodes;
-    let formed = move |node: &Core| {
+    let formed = move |node: &Stack| {
         node.engine().is_synchronised() && node.engine().ring().members().len() == nodes
     };
     node.until(formed).await.map_err(Failure::new)?;

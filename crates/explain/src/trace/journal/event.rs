@@ -2,17 +2,24 @@
 //!
 //! The module `story` calls it for each output. The inputs are described in `input`.
 
-use ringwright_node::unstable::Output;
+use ringwright_node::unstable::Effect;
 use ringwright_totem::group::{self, Process};
 use ringwright_totem::wire::Frame;
-use ringwright_totem::{Event, NodeId, RingId, Target, ring};
+use ringwright_totem::{Event, NodeId, Output, RingId, Target, ring};
 
 use super::entry::{Detail, EntryBody, Severity};
 use super::frame::{frame_name, other_name};
 use super::resource;
 
 /// Describes an output; returns `None` for a transitional configuration in which no node left.
-pub(super) fn output(output: &Output) -> Option<EntryBody> {
+pub(super) fn output(effect: &Effect) -> Option<EntryBody> {
+    let output = match effect {
+        Effect::Ring(output) => output,
+        Effect::Resource(output) => return Some(resource::output(output)),
+        Effect::Coordination(output) => return Some(super::coordination::output(output)),
+        // A replay has no links.
+        Effect::Link(_) | Effect::KeyChange(_) | Effect::Contact(_) => return None,
+    };
     Some(match output {
         Output::Event(Event::Transitional(c)) if c.left.is_empty() => return None,
         Output::Event(inner) => event(inner),
@@ -36,11 +43,9 @@ pub(super) fn output(output: &Output) -> Option<EntryBody> {
                 .with_detail(Detail::Inputs)
                 .with("ring_seq", stable.ring_seq)
         }
-        Output::Resource(output) => resource::output(output),
         Output::Ping(node) => EntryBody::new("ping", format!("pings the host of node {node}"))
             .with_detail(Detail::Inputs),
         Output::Drain => EntryBody::new("drain", "discards the datagrams that wait in its socket"),
-        Output::Coordination(output) => super::coordination::output(output),
         Output::Left => {
             EntryBody::new("left", "has sent its leave message").with_detail(Detail::Groups)
         }

@@ -3,15 +3,24 @@
 //! The module `story` calls it for each input. The outputs are described in `event`.
 
 use bytes::Bytes;
-use ringwright_node::unstable::{Config, Input};
+use ringwright_node::unstable::Request;
 use ringwright_totem::wire::Frame;
-use ringwright_totem::{GroupName, LinkHint, QuorumCall};
+use ringwright_totem::{Config, GroupName, Input, LinkHint, QuorumCall};
 
 use super::entry::{Detail, EntryBody};
 use super::frame::{frame_name, frame_sender, other_name};
 use super::{coordination, resource};
 
-pub(super) fn describe(input: &Input) -> EntryBody {
+pub(super) fn describe(request: &Request) -> EntryBody {
+    match request {
+        Request::Ring(input) => of_ring(input),
+        Request::Coordination(input) => coordination::input(input),
+        Request::Resource(input) => resource::describe(input),
+        Request::StopResources => EntryBody::new("leaving", "is asked to stop its resources"),
+    }
+}
+
+fn of_ring(input: &Input) -> EntryBody {
     match input {
         Input::Datagram(datagram) => received(datagram),
         Input::Timeout => EntryBody::new("timeout", "a deadline").with_detail(Detail::Inputs),
@@ -30,7 +39,6 @@ pub(super) fn describe(input: &Input) -> EntryBody {
             .with_detail(Detail::Groups)
             .with("conservative", *is_conservative)
         }
-        Input::Coordination(input) => coordination::input(input),
         Input::JoinGroup { pid, group } => {
             of_process("join", format!("process {pid} joins"), *pid, group)
                 .with_detail(Detail::Groups)
@@ -75,9 +83,7 @@ pub(super) fn describe(input: &Input) -> EntryBody {
                 .with("phase", *phase)
         }
         Input::Reconfigure(config) => EntryBody::new("config", describe_configuration(config)),
-        Input::Resource(input) => resource::describe(input),
         Input::Leave => EntryBody::new("leaving", "is asked to leave"),
-        Input::StopResources => EntryBody::new("leaving", "is asked to stop its resources"),
     }
 }
 

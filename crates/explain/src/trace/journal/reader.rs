@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::unstable::Input;
+use ringwright_node::unstable::Request;
 use ringwright_runtime::journal::chain::{Chain, Found, take_varint};
 use ringwright_runtime::journal::delta::References;
 use ringwright_runtime::journal::opening::{Opening, decoded};
 use ringwright_runtime::journal::{Damage, Head, Record, kind};
-use ringwright_totem::Instant;
+use ringwright_totem::{Input, Instant};
 
 /// Reads the records of a part one by one.
 #[derive(Debug)]
@@ -120,14 +120,18 @@ impl PartReader {
             kind::DATAGRAM => {
                 let datagram = file.slice_ref(body);
                 self.references.keep(&datagram);
-                Record::Input(Input::Datagram(datagram))
+                Record::Input(Input::Datagram(datagram).into())
             }
             kind::DELTA => {
                 let datagram = self.references.decode(body);
-                Record::Input(Input::Datagram(datagram.ok_or("invalid delta")?))
+                Record::Input(Input::Datagram(datagram.ok_or("invalid delta")?).into())
             }
-            kind::TIMEOUT if body.is_empty() => Record::Input(Input::Timeout),
-            kind::INPUT => Record::Input(decoded(body)?),
+            kind::TIMEOUT if body.is_empty() => Record::Input(Input::Timeout.into()),
+            kind::INPUT => Record::Input(
+                decoded(body)
+                    .map(Request::Ring)
+                    .or_else(|_| decoded(body))?,
+            ),
             kind::CHECKPOINT => Record::Checkpoint(decoded(body)?),
             kind::HOST => Record::Host(decoded(body)?),
             kind::END => Record::End(String::from_utf8_lossy(body).into_owned()),

@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
 use bytes::Bytes;
-use ringwright_node::unstable::{Input, Node, Output};
+use ringwright_node::Node;
+use ringwright_node::unstable::{Effect, Request, Stack, stack_effect};
 use ringwright_runtime::journal::opening::decoded;
 use ringwright_runtime::journal::{
     Checkpoint, Continuation, Damage, Digest, Head, HostEvent, JournalError, Record, Start, cbor,
@@ -26,7 +27,7 @@ pub struct ReplayStep<'a> {
     /// The event.
     pub event: ReplayEvent<'a>,
     /// The node after the event; `None` while none is running.
-    pub node: Option<&'a Node>,
+    pub node: Option<&'a Stack>,
 }
 
 /// An event in a replay.
@@ -49,9 +50,9 @@ pub enum ReplayEvent<'a> {
     /// The node was restored from a snapshot: its earlier history is unknown.
     Resumed,
     /// The node received an input.
-    Input(&'a Input),
+    Input(&'a Request),
     /// The node produced an output.
-    Output(&'a Output),
+    Output(&'a Effect),
     /// An event on the node's host.
     Host(&'a HostEvent),
     /// A checkpoint of the recorded node.
@@ -187,7 +188,7 @@ pub fn replay(files: &[PathBuf], mut each: impl FnMut(ReplayStep<'_>)) -> Outcom
 }
 
 /// Restores the node of a [`Record::Snapshot`], or returns why this version can't.
-pub fn node_of(snapshot: &[u8]) -> Result<Node, String> {
+pub fn node_of(snapshot: &[u8]) -> Result<Stack, String> {
     decoded(snapshot)
 }
 
@@ -325,12 +326,7 @@ impl Replay<'_> {
         let Some(life) = &mut self.life else {
             return Ok(());
         };
-        let Start {
-            config,
-            stable,
-            seed,
-        } = start;
-        let node = Node::new(config.clone(), *stable, *seed, life.at).map_err(Damage::Config)?;
+        let node = start.setup().start(life.at).map_err(Damage::Config)?;
         life.node = Some(node);
         self.report(ReplayEvent::Start(start));
         self.outputs();
@@ -344,7 +340,7 @@ impl Replay<'_> {
         };
         if let Some(node) = &life.node {
             let mut replayed = Vec::new();
-            cbor(node, &mut replayed);
+            cbor(node.stack(), &mut replayed);
             if replayed == snapshot {
                 self.outcome.agreed += 1;
                 return Ok(());
@@ -352,7 +348,7 @@ impl Replay<'_> {
         }
         let continues = life.node.is_some();
         match node_of(snapshot) {
-            Ok(node) => life.node = Some(node),
+            Ok(node) => life.node = Some(node.into_node()),
             // A version with different node state wrote this snapshot: keep the replayed node.
             Err(_) if continues && source.version != env!("CARGO_PKG_VERSION") => return Ok(()),
             Err(why) => {
@@ -374,14 +370,14 @@ impl Replay<'_> {
         Ok(())
     }
 
-    fn input(&mut self, source: &Source<'_>, input: &Input) {
+    fn input(&mut self, source: &Source<'_>, input: &Request) {
         let Some(life) = &mut self.life else {
             return;
         };
         let Some(node) = &mut life.node else {
             return;
         };
-        let answer = node.handle_input(life.at, input.clone());
+        let answer = node.handle_request(life.at, input.clone());
         life.reached.inputs += 1;
         self.outcome.inputs += 1;
         self.report(ReplayEvent::Input(input));
@@ -396,8 +392,10 @@ impl Replay<'_> {
         if let Some(life) = &mut self.life {
             let mut digest = Digest(life.reached.digest);
             while let Some(output) = life.node.as_mut().and_then(Node::poll_output) {
-                digest.output(&output);
-                outputs.push(output);
+                if let Some(effect) = stack_effect(&output) {
+                    digest.output(&effect);
+                    outputs.push(effect.into_owned());
+                }
             }
             life.reached.digest = digest.0;
             self.outcome.digest = digest;
@@ -452,7 +450,11 @@ impl Replay<'_> {
 
     fn report(&mut self, event: ReplayEvent<'_>) {
         let (at, wall, node) = match &self.life {
-            Some(life) => (life.at, life.position().wall, life.node.as_ref()),
+            Some(life) => (
+                life.at,
+                life.position().wall,
+                life.node.as_ref().map(Node::stack),
+            ),
             None => (Instant::ZERO, 0, None),
         };
         (self.each)(ReplayStep {

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use ringwright_node::unstable::Node;
+use ringwright_node::unstable::Stack;
 use ringwright_runtime::journal::{Checkpoint, HostEvent, Start};
 use serde_json::{Value, json};
 
@@ -110,6 +110,7 @@ fn started(start: &Start) -> EntryBody {
         config,
         stable,
         seed,
+        ..
     } = start;
     let me = config.nodes().iter().find(|node| node.id == config.me());
     let name = me.map_or("", |node| node.name.as_str());
@@ -141,7 +142,7 @@ fn started(start: &Start) -> EntryBody {
         .with("seed", *seed)
 }
 
-fn resumed(node: &Node) -> EntryBody {
+fn resumed(node: &Stack) -> EntryBody {
     let (ring, members) = (node.ring_id(), node.engine().ring().members());
     let verdict = if node.is_quorate() {
         "quorate"

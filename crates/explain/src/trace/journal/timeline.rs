@@ -5,13 +5,13 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use ringwright_node::unstable::{Input, Node, Output};
+use ringwright_node::unstable::{Effect, Request, Stack};
 use ringwright_runtime::journal::{HostEvent, Start};
 use ringwright_step::script::Store;
 use ringwright_step::timeline::Fault;
 use ringwright_step::{Incarnation, Record, RecordKind, Timeline};
 use ringwright_totem::ring::{self, Configuration, PhaseName};
-use ringwright_totem::{Event, Instant, NodeId, QuorumCall};
+use ringwright_totem::{Event, Input, Instant, NodeId, Output, QuorumCall};
 
 use super::event::list;
 use super::input::describe_configuration;
@@ -86,14 +86,16 @@ impl TimelineBuilder {
         match &step.event {
             ReplayEvent::Start(start) => self.start(me, wall, start),
             ReplayEvent::Resumed => self.resume(me, wall, step.node),
-            ReplayEvent::Output(Output::Event(event)) => {
+            ReplayEvent::Output(Effect::Ring(Output::Event(event))) => {
                 self.push_record(me, wall, RecordKind::Event(event.clone()));
             }
             ReplayEvent::Host(event) => self.host(me, wall, event),
-            ReplayEvent::Input(Input::Quorum(call)) if !matches!(call, QuorumCall::Device(_)) => {
+            ReplayEvent::Input(Request::Ring(Input::Quorum(call)))
+                if !matches!(call, QuorumCall::Device(_)) =>
+            {
                 self.flag(me, wall, format!("an operator's call: {call:?}"));
             }
-            ReplayEvent::Input(Input::Reconfigure(config)) => {
+            ReplayEvent::Input(Request::Ring(Input::Reconfigure(config))) => {
                 self.flag(me, wall, describe_configuration(config));
             }
             ReplayEvent::End(why) => {
@@ -140,7 +142,7 @@ impl TimelineBuilder {
     }
 
     /// Continues in the middle of a run, as if the node had just reached its current state.
-    fn resume(&mut self, me: NodeId, wall: WallClock, node: Option<&Node>) {
+    fn resume(&mut self, me: NodeId, wall: WallClock, node: Option<&Stack>) {
         let Some(node) = node else { return };
         // The node was not killed: a part of its journal is missing.
         if std::mem::take(&mut self.records_mut(me).is_running) {
@@ -227,7 +229,7 @@ impl TimelineBuilder {
 }
 
 /// Returns the events that lead to a node's current state.
-fn current_state(node: &Node) -> Vec<Event> {
+fn current_state(node: &Stack) -> Vec<Event> {
     let (ring, ring_id) = (node.engine().ring(), node.ring_id());
     let members = ring.members().to_vec();
     let mut events = Vec::new();

@@ -117,6 +117,16 @@ impl Knet {
         self
     }
 
+    /// Forgets what it knows of its peers, after the node's sockets were gone for a while. Unlike a
+    /// starting node, it doesn't wait for its peers to bring up their links.
+    pub(crate) fn resume(&mut self, now: Instant) {
+        (self.hosts, self.joining, self.wake) = (PeerHosts::default(), None, now);
+        self.reconfigure(now, self.config.clone())
+            .expect("this configuration is in force");
+        let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
+        links.for_each(|link| link.expect_return(now));
+    }
+
     /// Handles an input. Drain all outputs before the next input.
     ///
     /// # Errors

@@ -8,11 +8,10 @@ use core::ops::ControlFlow::{self, Break, Continue};
 use ringwright_totem::group::JoinError;
 use ringwright_totem::quorum::Votequorum;
 use ringwright_totem::ring::Cause;
-use ringwright_totem::{self as totem, Engine, Event, Instant, Rejected, Target};
+use ringwright_totem::{Config, Engine, Event, Input, Instant, Output, Rejected, Target};
 
 use super::ResourceManager;
-use crate::stack::config::Config;
-use crate::stack::io::{Input, Output};
+use crate::stack::Effect;
 use crate::stack::manager::{self, Manager};
 
 /// A node's resource manager, and what the ring has been told about it.
@@ -21,6 +20,8 @@ use crate::stack::manager::{self, Manager};
 pub(crate) struct ManagerState {
     /// The manager's state machine.
     manager: Manager,
+    /// The settings from the start, which a reload keeps.
+    settings: manager::Settings,
     /// True if the ring knows that the manager has services.
     has_services: bool,
     /// True if the ring knows that both halves of a split would start the manager's addresses.
@@ -51,8 +52,8 @@ impl ManagerState {
             ),
         ] {
             if core::mem::replace(known, applies) != applies {
-                let need = totem::Input::NeedsPatience { cause, applies };
-                has_changed |= engine.handle_input(now, need).is_ok();
+                engine.set_patience(now, cause, applies);
+                has_changed = true;
             }
         }
         has_changed
@@ -63,7 +64,7 @@ impl ManagerState {
         let mut sent = false;
         while let Some(payload) = self.manager.next_message() {
             let (pid, group) = self.manager.process();
-            let multicast = totem::Input::Multicast {
+            let multicast = Input::Multicast {
                 pid,
                 group,
                 payload,
@@ -81,14 +82,22 @@ impl ManagerState {
 }
 
 impl ResourceManager for ManagerState {
-    fn start(config: &Config, now: Instant) -> Option<Self> {
-        let settings = config.resources()?.clone();
-        Some(Self {
-            manager: Manager::new(settings, config.me(), config, config.timing(), now),
+    fn start(settings: manager::Settings, config: &Config, now: Instant) -> Self {
+        Self {
+            manager: Manager::new(settings.clone(), config.me(), config, config.timing(), now),
+            settings,
             has_services: false,
             may_split: false,
             leaves_ring: false,
-        })
+        }
+    }
+
+    fn handle_input(&mut self, now: Instant, input: manager::Input) {
+        self.manager.handle_input(now, input);
+    }
+
+    fn stop_all(&mut self, now: Instant) {
+        self.manager.leave(now);
     }
 
     fn refuse(input: manager::Input) -> Option<manager::Output> {
@@ -99,7 +108,7 @@ impl ResourceManager for ManagerState {
         let (pid, group) = self.manager.process();
         engine.prioritise(pid, group.clone());
         engine
-            .handle_input(now, totem::Input::JoinGroup { pid, group })
+            .handle_input(now, Input::JoinGroup { pid, group })
             .expect("an empty queue has room for a join");
     }
 
@@ -112,13 +121,11 @@ impl ResourceManager for ManagerState {
     ) -> ControlFlow<Result<(), Rejected>, Input> {
         let manager = &mut self.manager;
         match input {
-            Input::Resource(input) => manager.handle_input(now, input),
             // The node stays in the ring until its resources have stopped.
             Input::Leave => {
                 self.leaves_ring = true;
                 manager.leave(now);
             }
-            Input::StopResources => manager.leave(now),
             // Lease renewals travel beside the ring.
             Input::Datagram(datagram) if manager.on_datagram(now, &datagram, engine.ring()) => {}
             Input::Timeout => {
@@ -141,8 +148,9 @@ impl ResourceManager for ManagerState {
         Break(Ok(()))
     }
 
-    fn reconfigure(&mut self, settings: &manager::Settings, config: &Config) {
-        self.manager.reconfigure(settings, config, config.timing());
+    fn reconfigure(&mut self, config: &Config) {
+        self.manager
+            .reconfigure(&self.settings, config, config.timing());
     }
 
     fn update_votes(&mut self, engine: &Engine, config: &Config) {
@@ -160,31 +168,31 @@ impl ResourceManager for ManagerState {
         engine.limit_queueing(self.manager.queueing_max());
     }
 
-    fn notify(&mut self, now: Instant, output: &totem::Output, config: &Config) -> bool {
+    fn notify(&mut self, now: Instant, output: &Output, config: &Config) -> bool {
         let manager = &mut self.manager;
         match output {
-            totem::Output::Event(Event::Regular(configuration)) => {
+            Output::Event(Event::Regular(configuration)) => {
                 manager.on_ring(now, configuration);
                 // Without a quorum provider, every ring is quorate, and no event says so.
                 if config.quorum().is_none() {
                     manager.on_quorum(now, true);
                 }
             }
-            totem::Output::Event(Event::Synchronised(_)) => manager.on_synchronised(now),
-            totem::Output::Event(Event::Quorum { quorate, .. }) => manager.on_quorum(now, *quorate),
-            totem::Output::Group(event) => return manager.on_group(now, event),
+            Output::Event(Event::Synchronised(_)) => manager.on_synchronised(now),
+            Output::Event(Event::Quorum { quorate, .. }) => manager.on_quorum(now, *quorate),
+            Output::Group(event) => return manager.on_group(now, event),
             _ => {}
         }
         false
     }
 
-    fn take_outputs(&mut self, outputs: &mut VecDeque<Output>) {
+    fn take_outputs(&mut self, outputs: &mut VecDeque<Effect>) {
         while let Some(output) = self.manager.poll_output() {
-            outputs.push_back(Output::Resource(Box::new(output)));
+            outputs.push_back(Effect::Resource(Box::new(output)));
         }
         while let Some((node, bytes)) = self.manager.poll_datagram() {
             let to = Target::Node(node);
-            outputs.push_back(Output::Transmit { to, bytes });
+            outputs.push_back(Effect::Ring(Output::Transmit { to, bytes }));
         }
     }
 

@@ -1,4 +1,4 @@
-//! Connects a [`Node`](crate::stack::Node) with its resource manager, which only exists with the feature `resources`.
+//! Connects a [`Stack`](super::Stack) with its resource manager, which only exists with the feature `resources`.
 //!
 //! The node calls nothing but the trait [`ResourceManager`], whose default methods describe a node without a manager. The trait and
 //! [`NoManager`] are compiled in every build, and the real manager is private to `managed`. So code that compiles with the feature also
@@ -10,11 +10,9 @@ mod managed;
 use alloc::collections::VecDeque;
 use core::ops::ControlFlow::{self, Continue};
 
-use ringwright_totem::{self as totem, Engine, Instant, Rejected};
+use ringwright_totem::{Config, Engine, Input, Instant, Output, Rejected};
 
-use crate::stack::config::Config;
-use crate::stack::io::{Input, Output};
-use crate::stack::manager;
+use crate::stack::{Effect, manager};
 
 #[cfg(feature = "resources")]
 pub(crate) use managed::ManagerState as Resources;
@@ -40,10 +38,16 @@ impl ResourceManager for NoManager {}
 /// The points at which a node involves its resource manager.
 #[expect(unused_variables, reason = "the default methods do nothing")]
 pub(crate) trait ResourceManager: Sized {
-    /// Creates the manager. Returns `None` if the configuration has no settings for resources.
-    fn start(config: &Config, now: Instant) -> Option<Self> {
-        None
+    /// Creates the manager.
+    fn start(settings: manager::Settings, config: &Config, now: Instant) -> Self {
+        unreachable!("this build has no settings for a manager")
     }
+
+    /// Passes an input to the manager.
+    fn handle_input(&mut self, now: Instant, input: manager::Input) {}
+
+    /// Stops all resources for good.
+    fn stop_all(&mut self, now: Instant) {}
 
     /// Returns the answer of a node that has no manager to an input for the manager.
     fn refuse(input: manager::Input) -> Option<manager::Output> {
@@ -64,8 +68,8 @@ pub(crate) trait ResourceManager: Sized {
         Continue(input)
     }
 
-    /// Applies a new nodelist and new timers. `settings` are the manager's settings from its start, which a reload keeps.
-    fn reconfigure(&mut self, settings: &manager::Settings, config: &Config) {}
+    /// Applies a new nodelist and new timers.
+    fn reconfigure(&mut self, config: &Config) {}
 
     /// Tells the manager whether quorum currently takes a majority of the nodelist's votes.
     fn update_votes(&mut self, engine: &Engine, config: &Config) {}
@@ -74,12 +78,12 @@ pub(crate) trait ResourceManager: Sized {
     fn after_input(&mut self, now: Instant, engine: &mut Engine) {}
 
     /// Shows an output of the ring to the manager. Returns true if the output is for the manager only.
-    fn notify(&mut self, now: Instant, output: &totem::Output, config: &Config) -> bool {
+    fn notify(&mut self, now: Instant, output: &Output, config: &Config) -> bool {
         false
     }
 
     /// Appends the manager's outputs and datagrams to the node's outputs.
-    fn take_outputs(&mut self, outputs: &mut VecDeque<Output>) {}
+    fn take_outputs(&mut self, outputs: &mut VecDeque<Effect>) {}
 
     /// Passes the manager's messages and needs to the ring. Returns true if the ring got any input.
     fn feed_ring(&mut self, now: Instant, engine: &mut Engine) -> bool {

@@ -11,8 +11,8 @@
 
 use alloc::vec::Vec;
 
-use ringwright_replica::format::FORMAT;
-
+/// The format of the content. The replicas' files have the same number.
+pub(crate) const FORMAT: u8 = 2;
 /// The bytes with which a direct datagram begins. No Totem frame begins with them.
 const DIRECT: &[u8; 8] = b"rwdirect";
 /// Set in the topic's byte. Builds from before the first format lack this bit.
@@ -51,19 +51,13 @@ impl Topic {
     }
 }
 
-/// Returns the beginning of the datagrams that the replicas of node `me` send.
-pub(super) fn replicas_header(me: u32) -> Vec<u8> {
-    postcard::to_extend(&me, Topic::Replicas.header())
-        .expect("serialization to a vector never fails")
-}
-
 /// Returns true if a datagram has a [`Topic`], and so isn't for the ring.
-pub fn is_direct(datagram: &[u8]) -> bool {
+pub(crate) fn is_direct(datagram: &[u8]) -> bool {
     datagram.starts_with(DIRECT)
 }
 
 /// Returns the format of a direct datagram, unless this release reads it; 0 for a datagram without a format.
-pub(super) fn unknown_format(datagram: &[u8]) -> Option<u8> {
+pub(crate) fn unknown_format(datagram: &[u8]) -> Option<u8> {
     match *datagram.strip_prefix(DIRECT)? {
         [topic, ..] if topic & HAS_FORMAT == 0 => Some(0),
         [_, _, _, _, _, format, ..] if format != FORMAT => Some(format),

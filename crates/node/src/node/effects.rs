@@ -1,0 +1,153 @@
+//! What becomes of each effect of the stack: frames go to the links, writes to the storage, actions
+//! to the supervisor, and the rest to the caller.
+
+use alloc::format;
+use alloc::string::ToString;
+
+use ringwright_totem::group::Event as GroupEvent;
+use ringwright_totem::{self as totem, NodeId, Target};
+
+use super::Node;
+use crate::direct::Topic;
+use crate::event::{Event, Members};
+use crate::group;
+use crate::io::Output;
+use crate::knet::{self, DropReason};
+use crate::stack::Effect;
+
+impl Node {
+    pub(super) fn on_effect(&mut self, effect: Effect) {
+        match effect {
+            Effect::Ring(output) => self.on_ring_output(output),
+            #[cfg(feature = "resources")]
+            Effect::Resource(output) if self.supervisor.is_some() => {
+                self.on_manager_output(*output)
+            }
+            effect => self.outputs.push_back(Output::Unstable(effect)),
+        }
+    }
+
+    fn on_ring_output(&mut self, output: totem::Output) {
+        match (&output, &mut self.storage) {
+            (totem::Output::Transmit { to, bytes }, _) => {
+                self.feed_links(knet::Input::Send {
+                    to: *to,
+                    message: bytes,
+                });
+            }
+            (totem::Output::Event(event), _) => self.on_event(event),
+            (totem::Output::Group(event), _) => self.on_group_event(event),
+            (totem::Output::Store(stable), Some(storage)) => {
+                storage.state.ring_seq = stable.ring_seq;
+                storage.next_write().blocks_ring = true;
+                return;
+            }
+            (totem::Output::Preallocate(stable), Some(storage)) => {
+                storage.state.ring_seq = stable.ring_seq;
+                let answer = totem::Input::Preallocated(stable.ring_seq);
+                storage.next_write().for_ring = Some(answer.into());
+                return;
+            }
+            (totem::Output::Store(_) | totem::Output::Preallocate(_), None) => {}
+            (totem::Output::Ping(node), _) => return self.ping(*node),
+            (totem::Output::Drain, _) => {
+                self.discard_messages();
+                return self.outputs.push_back(Output::Drain);
+            }
+            (totem::Output::Left, _) => {
+                #[cfg(feature = "resources")]
+                self.end_leases(None);
+                self.has_left = true;
+                return self.outputs.push_back(Output::Left);
+            }
+        }
+        self.outputs
+            .push_back(Output::Unstable(Effect::Ring(output)));
+    }
+
+    /// Asks whether a silent node's host is alive, directly and through the other members.
+    fn ping(&mut self, node: NodeId) {
+        if self.has_pings {
+            self.outputs.push_back(Output::Ping(node));
+        }
+        self.feed_links(knet::Input::Check(node));
+        // Without ICMP, the peer's process answers instead of its kernel, so the ring treats a
+        // paused process like a dead host. corosync would log such a ping as a damaged message.
+        if !self.has_pings && !self.stack.engine().ring().conditions().has_corosync {
+            let (to, message) = (Target::Node(node), &Topic::Ping.header());
+            self.feed_links(knet::Input::Send { to, message });
+        }
+    }
+
+    fn on_group_event(&mut self, event: &GroupEvent) {
+        let (GroupEvent::Message { group: name, .. } | GroupEvent::Membership { group: name, .. }) =
+            event;
+        if self.group.as_ref() == Some(name) {
+            let (first, second) = group::events(event.clone());
+            for event in [first].into_iter().chain(second) {
+                self.report(Event::Group(event));
+            }
+        }
+    }
+
+    fn on_event(&mut self, event: &totem::Event) {
+        match event {
+            totem::Event::Quorum {
+                quorate, members, ..
+            } => {
+                let members = Members {
+                    present: members.iter().map(|id| id.0).collect(),
+                    is_quorate: *quorate,
+                };
+                if members != self.members {
+                    self.members = members.clone();
+                    self.report(Event::Members(members));
+                }
+            }
+            totem::Event::Rekey { by, phase } if *by == self.stack.config().me() => {
+                if let Some(links) = &mut self.links {
+                    links.rekey(self.now, *phase, &mut self.outputs);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Reports an effect that the caller doesn't take, if it is worth a line in a log.
+    pub(super) fn log(&mut self, effect: &Effect) {
+        let line = match effect {
+            // These events are routine steps towards a new ring.
+            Effect::Ring(totem::Output::Event(
+                totem::Event::Transitional(_)
+                | totem::Event::Synchronised(_)
+                | totem::Event::Quorum { .. }
+                | totem::Event::ConfigVersion { .. },
+            )) => return,
+            Effect::Ring(totem::Output::Event(event)) => event.to_string(),
+            // The two omitted reasons occur in healthy clusters, for example while a node starts.
+            Effect::Link(knet::Event::Dropped {
+                reason,
+                from,
+                count,
+                ..
+            }) if !matches!(reason, DropReason::Early | DropReason::Misdirected) => {
+                format!(
+                    "{count} packets dropped, the last from {from}: {}",
+                    reason.describe()
+                )
+            }
+            #[cfg(feature = "resources")]
+            Effect::Resource(output)
+                if let crate::stack::manager::Output::Event(event) = &**output =>
+            {
+                format!("resources: {event}")
+            }
+            _ => return,
+        };
+        self.outputs.push_front(Output::Event(Event::Log(line)));
+    }
+
+    fn report(&mut self, event: Event) {
+        self.outputs.push_back(Output::Event(event));
+    }
+}

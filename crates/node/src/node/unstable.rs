@@ -1,0 +1,81 @@
+//! The methods of [`Node`] for ringwright's own event loop, daemon and simulators: several processes
+//! and links, reloads, votes, and the journal.
+
+use ringwright_totem::{Instant, Rejected};
+
+use super::Node;
+use crate::knet;
+use crate::links::{LinkSettings, Links};
+use crate::stack::{Request, Stack};
+
+#[doc(hidden)]
+impl Node {
+    /// Returns the ring, votequorum and the resource manager, for inspection.
+    #[must_use]
+    pub fn stack(&self) -> &Stack {
+        &self.stack
+    }
+
+    /// Returns the links, for inspection.
+    #[must_use]
+    pub fn links(&self) -> Option<&Links> {
+        self.links.as_ref()
+    }
+
+    /// Passes a request straight to the stack.
+    ///
+    /// # Errors
+    /// If the request can't be carried out, such as a message when the send queue is full. The node
+    /// is then unchanged. Datagrams and timeouts are never rejected.
+    pub fn handle_request(
+        &mut self,
+        now: Instant,
+        request: impl Into<Request>,
+    ) -> Result<(), Rejected> {
+        self.now = now;
+        self.request(request.into())
+    }
+
+    /// Passes a report of the kernel, or a message that bypasses the ring, to the links.
+    pub fn handle_link_input(&mut self, now: Instant, input: knet::Input<'_>) {
+        self.now = now;
+        self.feed_links(input);
+    }
+
+    /// Applies new addresses, timers and keys to the links.
+    pub fn reconfigure_links(&mut self, now: Instant, settings: LinkSettings) {
+        self.now = now;
+        if let Some(links) = &mut self.links {
+            links.reconfigure(now, settings, &mut self.outputs);
+        }
+    }
+
+    /// Tells the links that the caller has replaced all its sockets.
+    pub fn resume_links(&mut self, now: Instant) {
+        if let Some(links) = &mut self.links {
+            links.resume(now);
+        }
+    }
+
+    /// Discards the messages of the datagrams that were passed since the outputs were last polled.
+    /// So a caller can carry out [`Output::Drain`](crate::Output::Drain) without losing the pings
+    /// that keep the links up.
+    pub fn discard_messages(&mut self) {
+        if let Some(links) = &mut self.links {
+            links.discard_messages();
+        }
+    }
+
+    /// Makes a node from [`Node::new`] return [`Output::Unstable`](crate::Output::Unstable), so
+    /// that a simulation can check its ring.
+    pub fn show_effects(&mut self) {
+        self.shows_effects = true;
+    }
+
+    /// Returns the requests that the stack has accepted since the last call, with their times.
+    pub fn take_recorded(&mut self) -> impl Iterator<Item = (Instant, Request)> {
+        self.recorded
+            .iter_mut()
+            .flat_map(|recorded| recorded.drain(..))
+    }
+}
