@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::{Config, Diagnostic, InvalidConfig, Parsed, QUORUM_CONFLICT, Span};
+use ringwright_node::unstable::knet::Credentials;
 use ringwright_node::unstable::{Cmap, Stack};
 use ringwright_runtime::from_conf::{self, ConfError, Settings};
 use ringwright_runtime::{LinkStatus, Network, NodeHandle, RequestError, private_files};
@@ -34,8 +35,8 @@ pub(crate) struct ConfigFile {
     notices: RefCell<Option<String>>,
     /// The log filters, which a reload updates.
     levels: Levels,
-    /// The node's transport, whose links can change.
-    network: RefCell<Network>,
+    /// The key, cipher and hash in force; `None` for clear text.
+    credentials: RefCell<Option<Credentials>>,
 }
 
 /// The result of checking the file.
@@ -63,7 +64,7 @@ impl ConfigFile {
         config: Config,
         me: NodeId,
         levels: Levels,
-        network: Network,
+        credentials: Option<Credentials>,
     ) -> Self {
         Self {
             path: path.to_owned(),
@@ -72,7 +73,7 @@ impl ConfigFile {
             config: RefCell::new(config),
             notices: RefCell::new(None),
             levels,
-            network: RefCell::new(network),
+            credentials: RefCell::new(credentials),
         }
     }
 
@@ -145,7 +146,13 @@ impl ConfigFile {
     /// Returns the fingerprint of the key, cipher and hash in the current files; `None` if this node can't use them, or isn't listed.
     pub(crate) async fn key_fingerprint(&self, handle: &NodeHandle) -> Option<u32> {
         match self.check_file(handle).await {
-            Ok(CheckedFile::Usable(found, _)) => Some(found.1.transport.key_fingerprint()),
+            Ok(CheckedFile::Usable(found, _)) => Some(
+                found
+                    .1
+                    .transport
+                    .credentials()
+                    .map_or(0, Credentials::fingerprint),
+            ),
             Ok(CheckedFile::Removed(_)) | Err(_) => None,
         }
     }
@@ -218,10 +225,12 @@ impl ConfigFile {
             self.check_key(handle, &config.file, &settings.transport)
                 .await?;
         }
-        let network = self.network.borrow().update(settings.transport);
-        let reconfigured = handle.reconfigure(settings.node).await;
+        let credentials = settings.transport.credentials().cloned();
+        let reconfigured = handle
+            .reconfigure(settings.node, settings.transport.into_knet())
+            .await;
         reconfigured.map_err(|refused| refused.to_string())?;
-        self.network.replace(network);
+        self.credentials.replace(credentials);
         self.levels.set(&config.logging);
         self.keys.replace(keys);
         self.config.replace(config);
@@ -235,7 +244,7 @@ impl ConfigFile {
         file: &str,
         new: &Network,
     ) -> Result<(), String> {
-        if self.network.borrow().has_same_key(new) {
+        if self.credentials.borrow().as_ref() == new.credentials() {
             return Ok(());
         }
         let members = |node: &Stack| node.engine().ring().members().len();

@@ -263,7 +263,7 @@ async fn run_node(
         found.config,
         me,
         levels.clone(),
-        settings.transport.clone(),
+        settings.transport.credentials().cloned(),
     );
     let name = file.initial_status().name;
     info!("node {me} ({name}) of {}", options.config.display());
@@ -279,7 +279,7 @@ async fn run_node(
     .with_hosts(hosts)
     .with_watchdog(watchdog.clone());
     let journal = open_journal(options);
-    let handle = Launch::with_resources(settings.node, seed(), store, resources, executor, None)
+    let handle = Launch::with_resources(settings.node, seed(), store, resources, executor)
         // The daemon's main thread is the node's own.
         .map(|launch| launch.with_journal(journal).on(NodeThread::of_caller()))
         .and_then(|launch| launch.start(settings.transport, address))

@@ -163,11 +163,11 @@ mod tests {
         };
         let config = Config::new(1, [entry]);
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
-        let node = Launch::with_resources(config, 1, store, Settings::default(), NoExecutor, None)
+        let node = Launch::with_resources(config, 1, store, Settings::default(), NoExecutor)
             .and_then(|launch| {
                 launch
                     .on(ringwright_runtime::NodeThread::of_caller())
-                    .start(Nowhere, address)
+                    .start(ringwright_runtime::Network::Udp(Nowhere), address)
             })
             .unwrap();
         node.until(ringwright_node::unstable::Stack::is_quorate)

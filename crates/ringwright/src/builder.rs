@@ -15,8 +15,8 @@ use ringwright_node::unstable::knet::NODES_MAX;
 use ringwright_node::unstable::quorum;
 use ringwright_replica::cluster::Profile;
 use ringwright_runtime::{
-    BoundKnet, BoxFuture, FileStore, Launch, MemoryStore, NodeThread, StartError, Store, host,
-    observer,
+    BoxFuture, FileStore, Knet, Launch, LinkSockets, MemoryStore, Network, NodeThread, StartError,
+    Store, host, observer,
 };
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::FailureDetection;
@@ -95,19 +95,27 @@ impl EventLoop {
     fn start(
         self,
         config: Config,
-        transport: BoundKnet,
+        (knet, sockets): (Knet, LinkSockets),
         store: impl Store,
     ) -> Result<Node, StartError> {
+        let start = |launch: Launch| {
+            // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
+            let (network, address) = (<Network>::Knet(Box::new(knet)), watch::channel(true).1);
+            launch
+                .on(self.thread)
+                .with_sockets(sockets)
+                .start(network, address)
+                .map(Node::new)
+        };
         #[cfg(feature = "resources")]
         if let Some(resources) = self.resources {
-            return resources.start(self.thread, config, transport, store);
+            let (launch, handle) = resources.launch(config, store)?;
+            return Ok(Node {
+                resources: Some(handle),
+                ..start(launch)?
+            });
         }
-        // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
-        let address = watch::channel(true).1;
-        Launch::new(config, host::unique(), store)?
-            .on(self.thread)
-            .start(transport, address)
-            .map(Node::new)
+        start(Launch::new(config, host::unique(), store)?)
     }
 }
 
@@ -445,7 +453,7 @@ impl Builder {
         )
         .await;
         let mut transport = bind(&mut directory, &listens, socket.as_deref()).await?;
-        transport.given_socket = socket;
+        transport.1.given_socket = socket;
         if self.listen.is_none() {
             directory.follow_own_name(own);
         }
@@ -603,7 +611,7 @@ async fn bind(
     directory: &mut PeerDirectory,
     listens: &[SocketAddr],
     given: Option<&UdpSocket>,
-) -> Result<BoundKnet, BuildError> {
+) -> Result<(Knet, LinkSockets), BuildError> {
     let (mut index, mut attempts) = (0, 1);
     loop {
         match directory.bind(listens[index], given) {

@@ -17,7 +17,7 @@
 use std::path::Path;
 
 use ringwright_runtime::from_conf::{self, Settings};
-use ringwright_runtime::{FileStore, Launch, Network, Reader, host};
+use ringwright_runtime::{FileStore, Launch, Reader, host};
 use ringwright_totem::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
@@ -87,12 +87,11 @@ impl Conf {
         // The address isn't monitored: binding is retried until it succeeds.
         let address = watch::channel(true).1;
         let runtime = Launch::new(node, host::unique(), store)
-            .and_then(|launch| launch.start(transport.clone(), address));
+            .and_then(|launch| launch.start(transport, address));
         let runtime = runtime.map_err(|error| BuildError::of_start(error, state_dir))?;
         Ok(Peer {
             events: runtime.events(),
             node: Node::new(runtime),
-            transport,
         })
     }
 }
@@ -102,8 +101,6 @@ impl Conf {
 pub struct Peer {
     /// The node.
     node: Node,
-    /// The transport in force, which passes new links and keys on to the node.
-    transport: Network,
     /// The ring's events, which include requests to reload.
     events: Reader<Event>,
 }
@@ -137,13 +134,10 @@ impl Peer {
     /// # Errors
     /// Fails if the node's id, `netmtu` or the presence of a quorum provider differs, or if the node has ended.
     pub async fn reconfigure(&mut self, conf: Conf) -> Result<(), ConfError> {
-        let transport = self.transport.update(conf.0.transport);
-        self.node
-            .runtime
-            .reconfigure(conf.0.node)
-            .await
-            .map_err(ConfError::new)?;
-        self.transport = transport;
-        Ok(())
+        let Settings {
+            node, transport, ..
+        } = conf.0;
+        let applied = self.node.runtime.reconfigure(node, transport.into_knet());
+        applied.await.map_err(ConfError::new)
     }
 }

@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Topic;
 use ringwright_node::unstable::coordination::{ClusterInput, View};
 use ringwright_node::unstable::knet::{self, Credentials, LinkStatus, NODES_MAX};
+use ringwright_node::unstable::{Contact, LinkSettings, Topic};
 use ringwright_replica::Identity;
 use ringwright_replica::format::FORMAT;
-use ringwright_runtime::{BoundKnet, Contact, Knet, files, host};
+use ringwright_runtime::{Knet, LinkSockets, files, host};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{Config, NodeId, quorum};
 use tokio::sync::{mpsc, oneshot};
@@ -42,7 +42,7 @@ const UNLISTED_TIMEOUT: Duration = Duration::from_mins(1);
 /// Extra time that an empty node listens for an existing cluster, to allow for a ping's travel time and for late timers.
 const LISTEN_SLACK: Duration = Duration::from_millis(250);
 /// How many pings from unconnected nodes may be queued. Further pings are dropped, which is harmless because they are repeated.
-const CONTACTS_MAX: usize = 64;
+const CONTACTS_MAX: usize = 128;
 /// The name of the file with the agreed peers' addresses and the fingerprint of the key in use. A restarted node needs both before it can
 /// reach the other nodes.
 const FILE: &str = "peers";
@@ -189,8 +189,8 @@ pub(crate) struct PeerDirectory {
     stored: String,
     /// The last task that writes the file.
     writer: Option<JoinHandle<()>>,
-    /// The transport and its local address, once it is bound.
-    bound: Option<(Knet, SocketAddr)>,
+    /// The address of the socket, once it is bound.
+    bound: Option<SocketAddr>,
     /// This node's own name, while the node listens on all addresses of an IP version that it has only guessed.
     own_name: Option<ParsedAddress>,
     /// The lookup of `own_name`, if one is in progress.
@@ -336,10 +336,13 @@ impl PeerDirectory {
         let links = paths.fold(links, |links, (id, address)| {
             links.with_path(id, 0, address)
         });
-        let knet = Knet::new(links, [(0, listen)].into(), Some(self.keys.present.clone()));
-        let knet = knet.expect("ids and their number are checked");
-        knet.with_next_key(self.keys.next.clone())
-            .with_callers(self.callers.clone())
+        let links = LinkSettings {
+            next: self.keys.next.clone(),
+            ..LinkSettings::new(links, Some(self.keys.present.clone()))
+        };
+        let knet =
+            Knet::new(links, [(0, listen)].into()).expect("ids and their number are checked");
+        knet.with_contacts(self.callers.clone())
     }
 
     /// Points each link at its node's listed IP address, if that has the IP version of `listen`. Names are resolved later.
@@ -363,12 +366,12 @@ impl PeerDirectory {
         &mut self,
         listen: SocketAddr,
         given: Option<&UdpSocket>,
-    ) -> io::Result<BoundKnet> {
+    ) -> io::Result<(Knet, LinkSockets)> {
         self.reset_addresses(listen);
         let knet = self.transport(listen);
-        let bound = BoundKnet::new(knet.clone(), given)?;
-        (self.bound, self.is_changed) = (Some((knet, listen)), false);
-        Ok(bound)
+        let sockets = LinkSockets::bind(&knet, given)?;
+        (self.bound, self.is_changed) = (Some(listen), false);
+        Ok((knet, sockets))
     }
 
     /// Keeps resolving the node's own name until a link works, if the node had to listen on all addresses. A pod's name appears a few
@@ -377,7 +380,7 @@ impl PeerDirectory {
         let is_guess = self
             .bound
             .as_ref()
-            .is_some_and(|(_, listen)| listen.ip().is_unspecified());
+            .is_some_and(|listen| listen.ip().is_unspecified());
         self.own_name = is_guess.then_some(own);
     }
 
@@ -387,7 +390,7 @@ impl PeerDirectory {
         let of_peer = self.other_version.take().filter(|_| has_no_path);
         if self.own_name.is_some()
             && let Some(example) = found.first().copied().or(of_peer)
-            && let Some((_, listen)) = &mut self.bound
+            && let Some(listen) = &mut self.bound
             && example.is_ipv6() != listen.is_ipv6()
         {
             listen.set_ip(match example.ip() {
@@ -405,12 +408,11 @@ impl PeerDirectory {
 
     /// Passes changed addresses, identities or keys to the running node.
     async fn apply(&mut self, node: &Node) {
-        if let Some((knet, listen)) = &self.bound
+        if let Some(listen) = self.bound
             && std::mem::take(&mut self.is_changed)
         {
-            // The result is only for comparing keys, which the directory tracks itself.
-            let _ = knet.update(self.transport(*listen));
-            if let Err(error) = node.runtime.reconfigure(self.config()).await {
+            let knet = Some(Box::new(self.transport(listen)));
+            if let Err(error) = node.runtime.reconfigure(self.config(), knet).await {
                 warn!("the list of peers can't be applied: {error}");
             }
         }
@@ -419,8 +421,7 @@ impl PeerDirectory {
     /// Runs the task until the node ends or the program drops its last handle.
     pub(crate) async fn run(mut self, node: Node, mut key_changes: mpsc::Receiver<KeyChange>) {
         let mut view = node.published.view.clone();
-        let (mut due, mut introductions) =
-            (Instant::now(), node.runtime.listen(CONTACTS_MAX).await);
+        let mut due = Instant::now();
         loop {
             let mut accepted = None;
             tokio::select! {
@@ -441,12 +442,6 @@ impl PeerDirectory {
                 Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
                 Some(Ok(found)) = self.own_lookup.join_next() => self.on_own_name_resolved(&found),
                 Some(call) = self.calls.recv() => self.on_contact(&node, call),
-                Some(bytes) = introductions.recv() => {
-                    let places: Vec<(u16, SocketAddr)> = postcard::from_bytes(&bytes).unwrap_or_default();
-                    for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
-                        self.on_heard(id.into(), address);
-                    }
-                }
             }
             self.apply(&node).await;
             if let Some((reply, result)) = accepted {
@@ -561,7 +556,7 @@ impl PeerDirectory {
 
     /// Handles the result of a name lookup. A silent node's link moves on to the next address in `found`, in rotation.
     fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
-        let (Some(entry), Some((_, listen))) = (self.entries.get_mut(&id), &self.bound) else {
+        let (Some(entry), Some(listen)) = (self.entries.get_mut(&id), &self.bound) else {
             return;
         };
         entry.is_resolving = false;
@@ -600,10 +595,18 @@ impl PeerDirectory {
                 node,
                 from,
                 has_cluster,
-            } => (node, from, has_cluster),
+            } => (node.0, from, has_cluster),
             // The node has received a ping at the address that this node has for it, so it is the right node. It only sends from another
             // address, as a host with several addresses or behind NAT does.
-            Contact::Pong { node, from } => return self.on_heard(node, from),
+            Contact::Pong { node, from } => return self.on_heard(node.0, from),
+            Contact::Addresses(bytes) => {
+                let places: Vec<(u16, SocketAddr)> =
+                    postcard::from_bytes(&bytes).unwrap_or_default();
+                for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
+                    self.on_heard(id.into(), address);
+                }
+                return;
+            }
             Contact::Retired => return node.coordinate(ClusterInput::Retired.into()),
         };
         if has_cluster && self.identity.history.is_none() {

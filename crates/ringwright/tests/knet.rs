@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use ringwright_node::unstable::LinkSettings;
 use ringwright_node::unstable::knet::{Config as Links, Credentials, Key, Suite};
-use ringwright_runtime::{Knet, Launch, MemoryStore, NodeHandle};
+use ringwright_runtime::{Knet, Launch, MemoryStore, Network, NodeHandle};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{Config, NodeId};
 use tokio::sync::watch;
@@ -46,7 +47,11 @@ fn start(test: u8, me: u8) -> (NodeHandle, Present) {
     }
     let key = Key::new(&[7; 256]).unwrap();
     let suite = Suite::SECAUTH;
-    let mut knet = Knet::new(links, own, Some(Credentials { suite, key })).unwrap();
+    let mut knet = Knet::new(
+        LinkSettings::new(links, Some(Credentials { suite, key })),
+        own,
+    )
+    .unwrap();
     let watched: BTreeMap<_, _> = present
         .iter()
         .map(|(ip, sender)| (*ip, sender.subscribe()))
@@ -56,7 +61,7 @@ fn start(test: u8, me: u8) -> (NodeHandle, Present) {
         .with_timing(timing)
         .with_net_mtu(65446);
     let node = Launch::new(config, 7, MemoryStore::default())
-        .and_then(|launch| launch.start(knet, address));
+        .and_then(|launch| launch.start(<Network>::Knet(Box::new(knet)), address));
     (node.unwrap(), present)
 }
 

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use ringwright_node::unstable::Stack;
 use ringwright_runtime::{
-    Batch, Counters, Ended, Launch, MemoryStore, NodeEvent, NodeHandle, NodeThread, RequestError,
-    SendError, SessionEnded, Socket, Transport,
+    Batch, Counters, Ended, Launch, MemoryStore, Network, NodeEvent, NodeHandle, NodeThread,
+    RequestError, SendError, SessionEnded, Socket, Transport,
 };
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{
@@ -87,7 +87,7 @@ async fn three_nodes_deliver_the_same_order_by_multicast() {
         let start = |me| {
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
             Launch::new(cluster.config(me), 7, store)
-                .and_then(|launch| launch.start(cluster.multicast(me), address))
+                .and_then(|launch| launch.start(Network::Udp(cluster.multicast(me)), address))
                 .unwrap()
         };
         see_the_same(&[1, 2, 3].map(start)).await;
@@ -196,16 +196,19 @@ async fn messages_survive_the_loss_of_the_address() {
 
 #[tokio::test]
 async fn a_failed_socket_loses_no_message() {
+    if lacks_addresses() {
+        return;
+    }
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(13);
         let fail = Arc::<Notify>::default();
         let flaky = Flaky {
-            network: cluster.network(3),
+            udp: cluster.udp(3),
             fail: Arc::clone(&fail),
         };
         let (store, address) = (MemoryStore::default(), watch::channel(true).1);
         let three = Launch::new(cluster.config(3), 7, store)
-            .and_then(|launch| launch.start(flaky, address))
+            .and_then(|launch| launch.start(Network::Udp(flaky), address))
             .unwrap();
         let (one, _two) = (cluster.start(1), cluster.start(2));
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
@@ -308,6 +311,9 @@ const ACCEPTED: usize = 3 + 32;
 
 #[tokio::test]
 async fn senders_wait_while_the_queue_is_full() {
+    if lacks_addresses() {
+        return;
+    }
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(17);
         // The token's loss is not detected during the test.
@@ -320,12 +326,12 @@ async fn senders_wait_while_the_queue_is_full() {
             let timing = Timing::resolve(&keys, 3).unwrap();
             let config = cluster.config(me).with_timing(timing);
             let transport = ReceiveBlocker {
-                network: cluster.network(me),
+                udp: cluster.udp(me),
                 is_blocked,
             };
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
             Launch::new(config, 7, store)
-                .and_then(|launch| launch.start(transport, address))
+                .and_then(|launch| launch.start(Network::Udp(transport), address))
                 .unwrap()
         };
         let (node, _two) = (start(1, is_blocked), start(2, watch::channel(false).1));
@@ -406,7 +412,7 @@ async fn a_node_can_be_added_to_the_nodelist() {
             udp.reconfigure(&config, None);
             let (store, address) = (MemoryStore::default(), watch::channel(true).1);
             Launch::new(config, 7, store)
-                .and_then(|launch| launch.start(udp, address))
+                .and_then(|launch| launch.start(Network::Udp(udp), address))
                 .unwrap()
         };
         let old = [start(1, 2), start(2, 2)];
@@ -416,7 +422,9 @@ async fn a_node_can_be_added_to_the_nodelist() {
         let new = start(3, 3);
         while old[0].counters().await.unwrap().rejected == 0 {}
         for (node, me) in old.iter().zip(1..) {
-            node.reconfigure(listed(&cluster, me, 3)).await.unwrap();
+            node.reconfigure(listed(&cluster, me, 3), None)
+                .await
+                .unwrap();
         }
         let rejected = old[0].counters().await.unwrap().rejected;
         let [one, two] = old;
@@ -424,10 +432,12 @@ async fn a_node_can_be_added_to_the_nodelist() {
         assert_eq!(one.counters().await.unwrap().rejected, rejected);
 
         for (node, me) in [&one, &two].into_iter().zip(1..) {
-            node.reconfigure(listed(&cluster, me, 2)).await.unwrap();
+            node.reconfigure(listed(&cluster, me, 2), None)
+                .await
+                .unwrap();
         }
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let other_id = two.reconfigure(listed(&cluster, 1, 2)).await;
+        let other_id = two.reconfigure(listed(&cluster, 1, 2), None).await;
         assert!(matches!(
             other_id,
             Err(RequestError::Rejected(Rejected::Config(_)))
@@ -623,7 +633,7 @@ async fn a_flooded_node_can_leave() {
         .and_then(|launch| {
             launch
                 .on(NodeThread::of_caller())
-                .start(Flooded::default(), address)
+                .start(Network::Udp(Flooded::default()), address)
         })
         .unwrap();
     node.until(|node| node.ring_id().seq > 0).await.unwrap();
@@ -643,7 +653,7 @@ async fn a_busy_loop_yields_after_each_long_turn() {
         .and_then(|launch| {
             launch
                 .on(NodeThread::of_caller())
-                .start(flood.clone(), address)
+                .start(Network::Udp(flood.clone()), address)
         })
         .unwrap();
     let mut total = 0;

@@ -106,7 +106,7 @@ fn start_on(cluster: &LoopbackCluster, agent: Agent, store: impl Store) -> NodeH
     let me = agent.node;
     let config = cluster.config(me);
     let address = watch::channel(true).1;
-    Launch::with_resources(config, 7, store, Settings::default(), agent, None)
+    Launch::with_resources(config, 7, store, Settings::default(), agent)
         .and_then(|launch| launch.start(cluster.network(me), address))
         .unwrap()
 }
@@ -150,7 +150,6 @@ fn an_address_moves_from_a_dead_node() {
             MemoryStore::default(),
             Settings::default(),
             agent,
-            None,
         )
         .and_then(|launch| launch.on(NodeThread::of_caller()).start(transport, address));
         nodes.push(node.unwrap());

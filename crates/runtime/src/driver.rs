@@ -4,6 +4,7 @@
 //! the node's outputs. The submodules hold the parts of that loop.
 
 mod coordinating;
+mod links;
 mod outputs;
 mod requests;
 mod start;
@@ -19,9 +20,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_node::Node;
-use ringwright_node::unstable::{Request, Setup, Topic, manager};
+use ringwright_node::unstable::{Request, Setup, manager};
 use ringwright_totem::{Input, Instant, LinkHint, Rejected, Target};
-use tokio::sync::{mpsc, watch};
+use tokio::sync::watch;
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::{debug, error, info, warn};
@@ -34,7 +35,7 @@ use crate::platform::Alarm;
 use crate::request::{Condition, Control, Inbox, SessionRequest};
 use crate::sessions::{SessionDropped, Sessions};
 use crate::store::SharedStore;
-use crate::{Batch, Counters, Ended, Socket, Transport};
+use crate::{Batch, Counters, Ended, LinkSockets, Network, Program, Socket, Transport};
 pub use start::{Launch, StartError};
 use storing::StableSaver;
 pub use thread::NodeThread;
@@ -57,27 +58,29 @@ pub(crate) struct Driver<T: Transport> {
     setup: Option<Setup>,
     /// The sans-IO node; `None` until the first socket is bound.
     node: Option<Node>,
-    /// Creates sockets.
-    transport: T,
+    /// The settings from which sockets are created.
+    network: Network<T>,
     /// Wakes the loop at the node's next deadline.
     alarm: Alarm,
-    /// The open socket; `None` while the node's address is missing or binding fails.
+    /// The open socket of udp or udpu; `None` while the node's address is missing or binding fails.
     socket: Option<T::Socket>,
+    /// The open sockets of knet; `None` likewise.
+    link_sockets: Option<LinkSockets>,
+    /// Sockets of knet that were opened before the loop began, until it takes them.
+    first_sockets: Option<LinkSockets>,
     /// When to try to bind next; `None` if no attempt is planned.
     bind_at: Option<time::Instant>,
     /// The pause after the next failed attempt to bind.
     bind_pause: Duration,
-    /// Received datagrams that haven't been fed to the node yet.
+    /// Received frames of udp or udpu that haven't been fed to the node yet.
     batch: Batch,
     /// Number of batches received since other work got a turn.
     consecutive_batches: u32,
     /// Number of deliveries since the loop last let the sessions read. It is counted across turns, because the loop doesn't pause between
     /// two turns if a datagram or a request is already waiting.
     unyielded_deliveries: usize,
-    /// Datagrams to send together.
+    /// Frames of udp or udpu to send together.
     outgoing: Vec<(Target, Bytes)>,
-    /// Receives the datagrams in which other nodes' peer directories send addresses.
-    listener: Option<mpsc::Sender<Bytes>>,
     /// The part for replicas, leaders and shards; `None` in the daemon.
     coordination: Option<Box<dyn CoordinationRunner>>,
     /// Reports whether the node's address is on this machine.
@@ -117,8 +120,8 @@ pub(crate) struct Driver<T: Transport> {
     feed: Feed,
     /// `None` for a node that runs no resources.
     resources: Option<Box<dyn ResourceRunner>>,
-    /// The next step to a new key, which must still be announced to the members.
-    rekey_next: Option<u32>,
+    /// Runs the program's own resources; `None` in the daemon.
+    program: Option<Box<dyn Program>>,
     /// Why the node is leaving, unless a handle requested it.
     reason: Option<Ended>,
     /// `None` if nothing is recorded, or the recording has failed.
@@ -134,7 +137,7 @@ enum Wakeup {
     /// A request of a group session arrived.
     Request(Option<SessionRequest>),
     /// The resource executor or the store has an answer for the resource manager.
-    Resources(Option<manager::Input>),
+    Resources(manager::Input),
     /// Ring sequence numbers up to this number have been saved.
     Preallocated(u64),
     /// The program has dropped a group session.
@@ -150,7 +153,7 @@ impl<T: Transport> Driver<T> {
     async fn run(mut self) -> Ended {
         let Err(ended) = self.run_loop().await;
         // This ends the guards of the program's resources, which must not wait for the disk below.
-        self.resources = None;
+        (self.program, self.resources) = (None, None);
         self.sessions.flush();
         if let Some(coordination) = &mut self.coordination {
             coordination.finish(ended.clone()).await;
@@ -219,12 +222,13 @@ impl<T: Transport> Driver<T> {
         self.consecutive_batches += 1;
         let wakeup = tokio::select! {
             biased;
-            packets = receive(&mut self.socket, &mut self.batch), if receives => Wakeup::Received(packets),
+            packets = receive(&mut self.socket, &mut self.link_sockets, &mut self.batch), if receives => Wakeup::Received(packets),
             changed = self.address.changed(), if self.is_address_watched => Wakeup::Address(changed.is_ok()),
             control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
             seq = self.saver.preallocated(&self.store) => Wakeup::Preallocated(seq),
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
+            () = program_work(&mut self.program), if self.node.is_some() => Wakeup::Time,
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = coordination_work(&mut self.coordination), if self.node.is_some() => Wakeup::Time,
             () = self.alarm.sleep_until(deadline), if receives => Wakeup::Time,
@@ -245,11 +249,11 @@ impl<T: Transport> Driver<T> {
     fn on_wakeup(&mut self, wakeup: Wakeup) -> Result<(), Ended> {
         match wakeup {
             // The socket works. If it fails later, it is bound again at once, before the peers notice.
-            Wakeup::Received(Ok(())) => self.bind_pause = Duration::ZERO,
-            Wakeup::Time
-            | Wakeup::Resources(None)
-            | Wakeup::Dropped(None)
-            | Wakeup::Request(None) => {}
+            Wakeup::Received(Ok(())) => {
+                self.bind_pause = Duration::ZERO;
+                self.read_links();
+            }
+            Wakeup::Time | Wakeup::Dropped(None) | Wakeup::Request(None) => {}
             Wakeup::Received(Err(error)) => {
                 warn!("the socket failed: {error}; binding a new one");
                 self.record_host_event(|| HostEvent::SocketFailed(error.to_string()));
@@ -263,7 +267,7 @@ impl<T: Transport> Driver<T> {
                     self.on_address(usable);
                 }
             }
-            Wakeup::Resources(Some(answer)) => self.input(Request::Resource(answer)),
+            Wakeup::Resources(answer) => self.input(Request::Resource(answer)),
             Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
@@ -283,7 +287,7 @@ impl<T: Transport> Driver<T> {
             return;
         }
         self.bind_at = None;
-        if self.socket.is_some() {
+        if self.socket.is_some() || self.link_sockets.is_some() {
             warn!(
                 "the node's address is gone from this machine, or has no carrier: nothing can be sent or received until it returns"
             );
@@ -300,6 +304,10 @@ impl<T: Transport> Driver<T> {
         if let Some(socket) = self.socket.take() {
             self.counters += socket.counters();
         }
+        if let Some((sockets, node)) = self.link_sockets.take().zip(self.node.as_mut()) {
+            self.counters += sockets.counters();
+            sockets.close(node, self.clock);
+        }
     }
 
     fn bind_after_pause(&mut self) {
@@ -312,11 +320,17 @@ impl<T: Transport> Driver<T> {
             return Ok(());
         }
         self.bind_at = None;
-        match self.transport.bind().await {
-            Ok(socket) => {
+        let bound = match &mut self.network {
+            Network::Udp(transport) => transport
+                .bind()
+                .await
+                .map(|socket| self.socket = Some(socket)),
+            Network::Knet(_) => self.bind_links(),
+        };
+        match bound {
+            Ok(()) => {
                 info!("the socket is bound");
                 self.record_host_event(|| HostEvent::Bound);
-                self.socket = Some(socket);
                 self.start_node()?;
             }
             Err(error) => {
@@ -348,21 +362,18 @@ impl<T: Transport> Driver<T> {
         // The clock is read once for the whole batch, which takes less than a millisecond.
         let now = self.clock.now();
         while let Some(datagram) = self.batch.pop_front() {
-            if let Some(content) = Topic::Addresses.content(&datagram) {
-                // If the directory's queue is full, the datagram is dropped. Its sender repeats it.
-                let _ = self
-                    .listener
-                    .as_ref()
-                    .map(|it| it.try_send(datagram.slice_ref(content)));
-                continue;
-            }
             self.feed_at(now, Input::Datagram(datagram));
+            self.handle_outputs().await?;
+        }
+        // With knet, the node itself keeps the batch until its outputs are polled.
+        if self.link_sockets.is_some() {
             self.handle_outputs().await?;
         }
         Ok(())
     }
 
     async fn handle_link_hints(&mut self) -> Result<(), Ended> {
+        self.handle_pongs().await?;
         while let Some(hint) = self.socket.as_mut().and_then(Socket::link_hint) {
             self.input(Input::LinkHint(hint));
             self.handle_outputs().await?;
@@ -372,18 +383,32 @@ impl<T: Transport> Driver<T> {
 
     async fn handle_timeout(&mut self) -> Result<(), Ended> {
         let due = self.node.as_ref().and_then(Node::poll_timeout);
-        if due.is_some_and(|at| at <= self.clock.now()) {
-            self.input(Input::Timeout);
-            self.handle_outputs().await?;
+        if due.is_none_or(|at| at > self.clock.now()) {
+            return Ok(());
         }
-        Ok(())
+        self.read_after_pause().await?;
+        let (now, node) = (
+            self.clock.now(),
+            self.node.as_mut().expect("it has a timer"),
+        );
+        if !self
+            .link_sockets
+            .as_ref()
+            .is_some_and(LinkSockets::is_behind)
+        {
+            node.handle_input(now, ringwright_node::Input::Timeout)
+                .expect("the clock doesn't go back");
+        } else if node.stack().poll_timeout().is_some_and(|at| at <= now) {
+            // The ring's timers can't wait for a backlog, because they also send this node's messages.
+            self.input(Input::Timeout);
+        }
+        self.handle_outputs().await
     }
 
     async fn handle_program_inputs(&mut self) -> Result<(), Ended> {
-        while let Some((resources, node)) = self.resources.as_mut().zip(self.node.as_ref())
-            && let Some(input) = resources.program_input(self.clock, node.stack())
+        while let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut())
+            && program.pass_input(self.clock, node)
         {
-            self.input(Request::Resource(input));
             self.handle_outputs().await?;
         }
         Ok(())
@@ -447,10 +472,25 @@ impl<T: Transport> Drop for Driver<T> {
     }
 }
 
-/// Receives from the socket, or waits for ever if there is no socket.
-async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Result<()> {
-    match socket {
-        Some(socket) => socket.receive(batch).await,
+/// Receives from the socket of udp or udpu, or waits until the sockets of knet can be read. Without
+/// any socket, it waits for ever.
+async fn receive<S: Socket>(
+    socket: &mut Option<S>,
+    link_sockets: &mut Option<LinkSockets>,
+    batch: &mut Batch,
+) -> io::Result<()> {
+    match (socket, link_sockets) {
+        (Some(socket), _) => return socket.receive(batch).await,
+        (_, Some(sockets)) => sockets.ready().await,
+        (None, None) => pending().await,
+    }
+    Ok(())
+}
+
+/// Waits until the program's own resources have an input, or for ever if there are none.
+async fn program_work(program: &mut Option<Box<dyn Program>>) {
+    match program {
+        Some(program) => poll_fn(|cx| program.poll_work(cx)).await,
         None => pending().await,
     }
 }
@@ -459,7 +499,7 @@ async fn receive<S: Socket>(socket: &mut Option<S>, batch: &mut Batch) -> io::Re
 async fn resource_input(
     resources: &mut Option<Box<dyn ResourceRunner>>,
     store: &SharedStore,
-) -> Option<manager::Input> {
+) -> manager::Input {
     match resources {
         Some(resources) => resources.next(store).await,
         None => pending().await,

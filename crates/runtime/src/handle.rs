@@ -20,7 +20,7 @@ use crate::feed::{NodeEvent, Reader, Source};
 use crate::request::{Control, Outbox, SessionRequest};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
-use crate::{CoordinationRunner, Counters, Ended, LinkStatus, Statistics};
+use crate::{CoordinationRunner, Counters, Ended, Knet, LinkStatus, Statistics};
 
 /// Why a node refuses a request.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -88,14 +88,6 @@ impl NodeHandle {
     #[must_use]
     pub fn directory(&self) -> Option<&std::path::Path> {
         self.directory.as_deref()
-    }
-
-    /// Returns a channel with the address lists that other nodes' peer directories send. Up to `capacity` of them are queued.
-    pub async fn listen(&self, capacity: usize) -> mpsc::Receiver<Bytes> {
-        let (listener, datagrams) = mpsc::channel(capacity);
-        // If the loop is gone, the channel is closed.
-        let _ = self.outbox.control.send(Control::Listen(listener)).await;
-        datagrams
     }
 
     /// Waits until the node has started, and returns the ids of its nodelist.
@@ -285,7 +277,8 @@ impl NodeHandle {
         self.call(Input::Kill { node, reason }).await
     }
 
-    /// Applies a new configuration to the running node: nodes, timers, the version and votes. The socket stays open. Settings that are
+    /// Applies a new configuration to the running node: nodes, timers, the version and votes, and with `knet` also
+    /// the links and the key. The socket stays open. Settings that are
     /// fixed at startup must not change; see [`Input::Reconfigure`].
     ///
     /// If the future is dropped, the call takes effect completely or not at all.
@@ -294,9 +287,13 @@ impl NodeHandle {
     ///
     /// [`RequestError::Rejected`] if a fixed setting differs, and [`RequestError::NoAddress`] if a new node has no address.
     /// Nothing changes then.
-    pub async fn reconfigure(&self, config: Config) -> Result<(), RequestError> {
+    pub async fn reconfigure(
+        &self,
+        config: Config,
+        knet: Option<Box<Knet>>,
+    ) -> Result<(), RequestError> {
         let (reply, answer) = oneshot::channel();
-        let control = Control::Reconfigure(Box::new(config), reply);
+        let control = Control::Reconfigure(Box::new(config), knet, reply);
         self.request(control, answer).await?
     }
 

@@ -3,7 +3,8 @@
 //! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Launch`] starts the event loop, and
 //! [`NodeHandle`] talks to it.
 //!
-//! - [`Transport`] and [`Socket`] send and receive datagrams. [`Udp`] implements corosync's `udpu` and `udp`, and [`Knet`] its `knet`.
+//! - [`Knet`] gives sockets to the node's links. [`Udp`] carries the ring's bare frames, as
+//!   corosync's `udpu` and `udp` do.
 //! - [`Store`] keeps the state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - [`platform`] is the only module that knows the operating system, and [`host`] lets a simulation replace the machine.
 //!
@@ -39,7 +40,6 @@ mod knet;
 #[cfg(all(feature = "netlink", target_os = "linux"))]
 pub mod linux;
 mod log;
-#[cfg(feature = "corosync-conf")]
 mod network;
 pub mod observer;
 mod optional;
@@ -61,13 +61,12 @@ pub use driver::{Launch, NodeThread, StartError};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};
-pub use knet::{BoundKnet, Contact, Knet, KnetSocket};
-#[cfg(feature = "corosync-conf")]
-pub use network::{Network, NetworkSocket};
-pub use optional::CoordinationRunner;
+pub use knet::{Knet, LinkSockets};
+pub use network::Network;
+pub use optional::{CoordinationRunner, Program};
 pub use platform::Alarm;
 #[cfg(feature = "resources")]
-pub use resources::{Executor, NoExecutor, ProgramResources};
+pub use resources::{Executor, NoExecutor};
 pub use ringwright_node::unstable::knet::{LinkStats, LinkStatus};
 pub use session::{GroupSender, GroupSession, SendError};
 pub use sessions::{SESSION_BYTES_MAX, SESSION_EVENTS_MAX, SessionEnded};

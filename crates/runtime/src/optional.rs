@@ -5,6 +5,7 @@
 
 use std::task::{Context, Poll};
 
+use ringwright_node::Node;
 use ringwright_node::unstable::{Effect, Request, Setup, Stack, coordination, manager};
 use ringwright_totem::{Instant, NodeEntry, Rejected};
 
@@ -17,12 +18,8 @@ use crate::{BoxFuture, Ended};
 
 /// Carries out the decisions of the node's resource manager. The feature `resources` implements it.
 pub(crate) trait ResourceRunner: Send {
-    /// Returns the manager's next input; pending while nothing is in progress. Returns `None` when
-    /// [`Self::program_input`] has work. Cancel safe.
-    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Option<manager::Input>>;
-
-    /// Returns the manager's next input from the program's own resources.
-    fn program_input(&mut self, clock: Clock, node: &Stack) -> Option<manager::Input>;
+    /// Returns the manager's next input; pending while nothing is in progress. Cancel safe.
+    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, manager::Input>;
 
     /// Passes the current nodelist to the executor.
     fn set_nodes(&mut self, nodes: Vec<NodeEntry>);
@@ -36,14 +33,19 @@ pub(crate) trait ResourceRunner: Send {
     ) -> manager::Input;
 
     /// Handles an output of the manager.
-    fn handle_output(
-        &mut self,
-        clock: Clock,
-        log: &mut Log,
-        feed: &Feed,
-        node: &Stack,
-        output: manager::Output,
-    );
+    fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: manager::Output);
+}
+
+/// Runs the resources that a program implements itself. The crate `ringwright` implements it.
+pub trait Program: Send {
+    /// Returns `Pending` until [`Self::pass_input`] has work.
+    fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()>;
+
+    /// Passes the program's next result or request to the node. Returns false if there was none.
+    fn pass_input(&mut self, clock: Clock, node: &mut Node) -> bool;
+
+    /// Carries out a task or a lease, or takes note of an event.
+    fn on_output(&mut self, clock: Clock, output: ringwright_node::Output, node: &mut Node);
 }
 
 /// Carries out the decisions about replicas, leaders and shards. The crate `ringwright` implements it.

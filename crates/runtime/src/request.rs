@@ -11,7 +11,7 @@ use ringwright_totem::{Config, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Mailbox, Member, SessionDropped};
-use crate::{CoordinationRunner, Counters, RequestError, Statistics};
+use crate::{CoordinationRunner, Counters, Knet, RequestError, Statistics};
 
 /// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
 /// by then, so a short queue would waste visits on few small messages.
@@ -45,7 +45,11 @@ pub(crate) enum Control {
     /// Passes an operator's call to the node; `None` before it has started.
     Call(Request, oneshot::Sender<Option<Result<(), Rejected>>>),
     /// Applies a new configuration after corosync.conf was reloaded.
-    Reconfigure(Box<Config>, oneshot::Sender<Result<(), RequestError>>),
+    Reconfigure(
+        Box<Config>,
+        Option<Box<Knet>>,
+        oneshot::Sender<Result<(), RequestError>>,
+    ),
     /// Changes the shared configuration; `None` before the node has started.
     #[cfg(feature = "resources")]
     Change(Change, ChangeReply),
@@ -55,8 +59,6 @@ pub(crate) enum Control {
     Statistics(oneshot::Sender<Statistics>),
     /// Sends a peer directory's address lists directly to other nodes, bypassing the ring. They may be lost.
     Direct(Vec<(NodeId, Bytes)>),
-    /// Registers the channel that receives the address lists from other nodes.
-    Listen(mpsc::Sender<Bytes>),
     /// Installs the part of the loop for replicas, leaders and shards.
     Attach(Box<dyn CoordinationRunner>),
     /// Leaves the cluster cleanly.

@@ -1,6 +1,6 @@
-//! The traits through which the event loop sends and receives datagrams: a [`Transport`] creates [`Socket`]s.
+//! The traits through which the event loop sends and receives the ring's bare frames: a [`Transport`] creates [`Socket`]s.
 //!
-//! [`Udp`](crate::Udp) and [`Knet`](crate::Knet) implement them. Implement them yourself to run a node over another network.
+//! [`Udp`](crate::Udp) implements them. Implement them yourself to run a node over another network.
 
 use std::collections::VecDeque;
 use std::io;
@@ -8,7 +8,7 @@ use std::io;
 use bytes::Bytes;
 use ringwright_totem::{Config, LinkHint, NodeId, Target};
 
-use crate::{Alarm, KnetStatistics};
+use crate::Alarm;
 
 /// Maximum length of a datagram that a node accepts, in bytes; longer ones are dropped.
 pub const DATAGRAM_MAX: usize = 65536;
@@ -41,14 +41,6 @@ pub trait Transport: Send + 'static {
     /// bound from now on must send to [`Config::nodes`] and listen to them. The socket stays open and keeps its pending
     /// datagrams.
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut Self::Socket>);
-
-    /// Takes one step of the change to a new key, if the configuration has a new key, and returns the number of the next step.
-    ///
-    /// The loop calls this with step 0 after each [`reconfigure`](Self::reconfigure), and with each returned step once that step has been
-    /// announced to all members. Only knet has a key, so by default this does nothing.
-    fn rekey(&mut self, _step: u32, _socket: Option<&mut Self::Socket>) -> Option<u32> {
-        None
-    }
 
     /// Returns the timer that wakes the loop at its node's deadlines; called once, inside the runtime.
     fn alarm(&self) -> Alarm {
@@ -89,11 +81,6 @@ pub trait Socket: Send + 'static {
     /// Returns the counters since the socket was bound.
     fn counters(&self) -> Counters {
         Counters::default()
-    }
-
-    /// Returns the states of the links, and their counters. Only knet has links; by default, this is `None`.
-    fn knet(&self) -> Option<KnetStatistics> {
-        None
     }
 }
 

@@ -17,9 +17,10 @@ pub struct Statistics {
     pub knet: Option<KnetStatistics>,
 }
 
-/// Measurements of the transport `knet`, since its sockets were bound.
+/// Measurements of the transport `knet`, since its sockets were bound. The counters begin at the node's start.
 ///
-/// The times are taken from a sample of the packets. Each time covers all work on a packet, most of which is the named operation.
+/// The times are taken from a sample of the packets. Each time covers all work on a packet, most of which is the named operation. The time for a packet that the ring sends in answer to
+/// another may include the ring's work.
 #[derive(Clone, Debug, Default)]
 pub struct KnetStatistics {
     /// The state of every link to every other node, ascending.

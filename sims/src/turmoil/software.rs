@@ -7,9 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::knet::{Credentials, Key, Suite};
 use ringwright_node::unstable::manager::{Change, Settings};
+use ringwright_node::unstable::{LinkSettings, Stack};
 use ringwright_runtime::host::in_process;
 use ringwright_runtime::{
     FileStore, GroupSession, Knet, Launch, Network, NodeHandle, Udp, from_conf,
@@ -81,7 +81,7 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
     };
     let _installed = parameters.system.install();
     let reporter = parameters.reporter.clone();
-    let Some((node, transport)) = start(&parameters) else {
+    let Some(node) = start(&parameters) else {
         reporter.send(HostReport::Ended(Exit::Status(8)));
         return Ok(());
     };
@@ -95,7 +95,7 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
             }
         }));
     }
-    let client = serve_requests(parameters.orders, node.clone(), transport, reporter.clone());
+    let client = serve_requests(parameters.orders, node.clone(), reporter.clone());
     tokio::spawn(in_process(client));
     observed.await;
     node.ended().await;
@@ -103,8 +103,8 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
     Ok(())
 }
 
-/// Starts the node, and returns it with its transport; `None` if it refuses its configuration.
-fn start(parameters: &StartParameters) -> Option<(NodeHandle, Network)> {
+/// Starts the node; `None` if it refuses its configuration.
+fn start(parameters: &StartParameters) -> Option<NodeHandle> {
     let StartParameters { boot, seed, .. } = parameters;
     let mut transport = transport(boot)?;
     // corosync's sockets stay bound when their addresses are removed.
@@ -120,13 +120,13 @@ fn start(parameters: &StartParameters) -> Option<(NodeHandle, Network)> {
     };
     let address = transport.monitor_addresses(present);
     let store = FileStore::open(STATE_DIRECTORY, boot.config.me()).ok()?;
-    let (config, network) = (boot.config.clone(), transport.clone());
+    let config = boot.config.clone();
     let executor = KernelExecutor(parameters.reporter.clone());
     let launch = match parameters.resources.clone() {
-        Some(settings) => Launch::with_resources(config, *seed, store, settings, executor, None),
+        Some(settings) => Launch::with_resources(config, *seed, store, settings, executor),
         None => Launch::new(config, *seed, store),
     };
-    Some((launch.ok()?.start(network, address).ok()?, transport))
+    launch.ok()?.start(transport, address).ok()
 }
 
 /// Returns the production transport. knet is always encrypted here: machines whose files don't ask for encryption share a fixed key.
@@ -149,7 +149,7 @@ fn transport(boot: &Boot) -> Option<Network> {
         key: Key::new(&name.to_le_bytes().repeat(32)).ok()?,
     };
     let (links, own) = from_conf::links_of(knet, socket.me, boot.config.timing().token());
-    let knet = Knet::new(links, own, Some(credentials)).ok()?;
+    let knet = Knet::new(LinkSettings::new(links, Some(credentials)), own).ok()?;
     Some(Network::Knet(Box::new(knet)))
 }
 
@@ -185,7 +185,6 @@ async fn observe(
 async fn serve_requests(
     mut orders: mpsc::UnboundedReceiver<Request>,
     node: NodeHandle,
-    mut network: Network,
     reporter: Reporter,
 ) {
     let mut sessions: VecMap<(u32, GroupName), GroupSession> = VecMap::new();
@@ -214,11 +213,8 @@ async fn serve_requests(
             }
             Request::Reload => drop(node.reload().await),
             Request::Reconfigure(boot) => {
-                let changed = transport(&boot).map(|changed| network.update(changed));
-                if let Some(changed) = changed
-                    && node.reconfigure(boot.config).await.is_ok()
-                {
-                    network = changed;
+                if let Some(changed) = transport(&boot) {
+                    let _ = node.reconfigure(boot.config, changed.into_knet()).await;
                 }
             }
             Request::Configure(cib) => {

@@ -21,7 +21,7 @@ fn start(test: u8, me: u8, journal: Option<Journal>) -> NodeHandle {
     launch
         .with_journal(journal)
         .on(NodeThread::of_caller())
-        .start(udp(test, me), address)
+        .start(ringwright_runtime::Network::Udp(udp(test, me)), address)
         .unwrap()
 }
 

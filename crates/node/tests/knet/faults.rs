@@ -422,10 +422,7 @@ fn a_starting_node_waits_for_a_peer_that_is_mute_at_first() {
 #[test]
 fn a_member_with_new_sockets_does_not_wait() {
     let mut network = with_slow_peer();
-    let number = network.nodes[&1].number();
-    network.restart(1, None);
-    let resumed = network.nodes.remove(&1).unwrap().resumed(number);
-    network.nodes.insert(1, resumed);
+    network.nodes.get_mut(&1).unwrap().resume(network.now);
     network.run(MILLIS * 50);
     assert_eq!(network.up(1), [(2, 0), (3, 0)]);
     assert_eq!(network.restarted, []);

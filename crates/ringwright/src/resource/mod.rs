@@ -44,7 +44,7 @@ use ringwright_node::unstable::manager::Settings;
 use ringwright_node::unstable::{Declaration, Supervisor, explain};
 #[doc(inline)]
 pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
-use ringwright_runtime::{BoundKnet, Launch, NodeThread, StartError, Store, host, watch};
+use ringwright_runtime::{Launch, StartError, Store, host, watch};
 use ringwright_totem::Config;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
@@ -104,13 +104,24 @@ impl Declared {
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
-        let runner = Runner::new(me, supervisor, self.agents.clone(), self.fence.clone());
-        Ok(Some(Prepared { runner, addresses }))
+        let runner = Runner::new(
+            me,
+            supervisor.placement().clone(),
+            self.agents.clone(),
+            self.fence.clone(),
+        );
+        Ok(Some(Prepared {
+            supervisor,
+            runner,
+            addresses,
+        }))
     }
 }
 
 /// The checked resources of a node that is about to start.
 pub(crate) struct Prepared {
+    /// Decides which tasks to run.
+    supervisor: Supervisor,
     /// Runs the program's own resources.
     runner: Runner,
     /// Holds the floating addresses.
@@ -118,14 +129,12 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Starts the event loop with a resource manager.
-    pub(crate) fn start(
+    /// Prepares an event loop with a resource manager.
+    pub(crate) fn launch(
         self,
-        thread: NodeThread,
         config: Config,
-        transport: BoundKnet,
         mut store: impl Store,
-    ) -> Result<Node, StartError> {
+    ) -> Result<(Launch, Handle), StartError> {
         // The file has corosync's format, without a checksum. All peers would adopt its number, of which fencing tokens only hold 32 bits.
         if store.load().map_err(StartError::Store)?.ring_seq > u64::from(u32::MAX / 2) {
             let why = format!(
@@ -142,23 +151,10 @@ impl Prepared {
         let settings = Settings::default()
             .with_unix_at_zero(host::since_1970().as_secs())
             .with_exact_leases(self.addresses.are_exact());
-        let (resources, program) = (Some(self.runner.handle()), Box::new(self.runner));
-        let launch = Launch::with_resources(
-            config,
-            host::unique(),
-            store,
-            settings,
-            self.addresses,
-            Some(program),
-        )?;
-        // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
-        let runtime = launch
-            .on(thread)
-            .start(transport, tokio::sync::watch::channel(true).1)?;
-        Ok(Node {
-            resources,
-            ..Node::new(runtime)
-        })
+        let (handle, program) = (self.runner.handle(), Box::new(self.runner));
+        let launch =
+            Launch::with_resources(config, host::unique(), store, settings, self.addresses)?;
+        Ok((launch.with_program(self.supervisor, program), handle))
     }
 }
 

@@ -1,4 +1,4 @@
-//! Carries out the outputs of the sans-IO [`Supervisor`] in the event loop: it updates guards, and runs the agents on the program's
+//! Carries out the outputs of the sans-IO node's supervisor in the event loop: it updates guards, and runs the agents on the program's
 //! runtime.
 
 use std::collections::BTreeMap;
@@ -6,11 +6,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ringwright_node::unstable::Supervisor;
-use ringwright_node::unstable::manager::{self, Manager};
-use ringwright_node::{Event, Instant, Outcome, Output, Placement, Task, TaskId};
+use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Placement, Task, TaskId};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::{BoxFuture, ProgramResources, host, observer, watch};
+use ringwright_runtime::{BoxFuture, Program, host, observer, watch};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};
@@ -37,8 +35,6 @@ type Order = (TaskId, Call, Duration);
 pub(super) struct Runner {
     /// This node's id.
     me: u32,
-    /// Decides which tasks to run.
-    supervisor: Supervisor,
     /// The queue to each agent's task, by the resource's name. It never has more than one order.
     agents: BTreeMap<String, mpsc::UnboundedSender<Order>>,
     /// The program's function for fencing.
@@ -57,15 +53,13 @@ pub(super) struct Runner {
     messages: mpsc::Receiver<Message>,
     /// The message that has woken the event loop.
     received: Option<Message>,
-    /// True if the supervisor has had an output of the manager since it was last polled.
-    has_work: bool,
 }
 
 impl Runner {
     /// Starts a task for each agent on the current runtime.
     pub(super) fn new(
         me: u32,
-        supervisor: Supervisor,
+        placement: Placement,
         agents: BTreeMap<String, SharedAgent>,
         fence: Option<FenceCallback>,
     ) -> Self {
@@ -77,8 +71,7 @@ impl Runner {
         };
         Self {
             me,
-            placement: watch::Sender::new(supervisor.placement().clone()),
-            supervisor,
+            placement: watch::Sender::new(placement),
             agents: agents.into_iter().map(start).collect(),
             fence,
             runtime: tokio::runtime::Handle::current(),
@@ -87,7 +80,6 @@ impl Runner {
             sender,
             messages,
             received: None,
-            has_work: false,
         }
     }
 
@@ -98,16 +90,15 @@ impl Runner {
         }
     }
 
-    fn on_message(&mut self, clock: Clock, message: Message) {
+    fn on_message(&mut self, clock: Clock, message: Message, node: &mut Node) {
         match message {
             Message::Done(id, outcome) => {
-                self.supervisor
-                    .on_done(clock.elapsed(), id, &outcome)
+                node.handle_input(clock.now(), Input::Done { id, outcome })
                     .expect("each task is answered once");
-                self.has_work = true;
             }
             Message::Standby(is_on, reply) => {
-                self.supervisor.set_standby(is_on);
+                node.handle_input(clock.now(), Input::Standby(is_on))
+                    .expect("the node has resources");
                 self.answer_callers(!is_on);
                 self.callers.push((is_on, reply));
             }
@@ -124,7 +115,12 @@ impl Runner {
         }
     }
 
-    fn on_lease(&mut self, clock: Clock, resource: String, until: Duration) {
+    fn on_lease(&mut self, clock: Clock, resource: String, until: Instant, node: &mut Node) {
+        let until = if until == Instant::MAX {
+            Duration::MAX
+        } else {
+            until.since(Instant::ZERO)
+        };
         let Some(lease) = self.leases.get(&resource) else {
             self.leases
                 .insert(resource, Arc::new(Lease::new(clock, until)));
@@ -135,12 +131,11 @@ impl Runner {
             self.leases.remove(&resource);
         } else if !was_valid {
             // The process was paused between the supervisor's decision and this renewal.
-            self.supervisor
-                .end_leases(clock.elapsed(), |name| name == resource);
+            node.end_leases(Some(&resource));
         }
     }
 
-    fn run(&mut self, clock: Clock, id: TaskId, task: Task, limit: Duration) {
+    fn run(&mut self, clock: Clock, id: TaskId, task: Task, limit: Duration, node: &mut Node) {
         let (call, resource) = match task {
             Task::Start { resource, token } => (
                 Call::Start(Guard {
@@ -173,7 +168,7 @@ impl Runner {
             // A simulated floating address has no agent, and nothing to do.
             None => Outcome::Ok,
         };
-        self.on_message(clock, Message::Done(id, outcome));
+        self.on_message(clock, Message::Done(id, outcome), node);
     }
 
     fn fence(&self, id: TaskId, node: u32, limit: Duration) {
@@ -194,50 +189,38 @@ impl Runner {
     }
 }
 
-impl ProgramResources for Runner {
-    // The supervisor's timers need no wake-up here. Guards read the clock themselves, and the token wakes the loop for the rest.
+impl Program for Runner {
     fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if !self.has_work && self.received.is_none() {
+        if self.received.is_none() {
             self.received = std::task::ready!(self.messages.poll_recv(cx));
         }
         Poll::Ready(())
     }
 
-    fn next_input(&mut self, clock: Clock, manager: &Manager) -> Option<manager::Input> {
-        if let Some(message) = self
+    fn pass_input(&mut self, clock: Clock, node: &mut Node) -> bool {
+        let Some(message) = self
             .received
             .take()
             .or_else(|| self.messages.try_recv().ok())
-        {
-            self.on_message(clock, message);
-        }
-        self.has_work = false;
-        let input = self.supervisor.poll_input(clock.elapsed(), manager);
-        while let Some(output) = self.supervisor.poll_output() {
-            match output {
-                Output::Lease { resource, until } => {
-                    self.on_lease(clock, resource, until.since(Instant::ZERO))
-                }
-                Output::Run { id, task, timeout } => self.run(clock, id, task, timeout),
-                Output::Event(Event::Placement(placement)) => {
-                    _ = self.placement.send_replace(placement);
-                }
-                Output::Event(Event::Log(line)) => error!("{line}"),
-                other => unreachable!("{other:?} isn't about resources"),
-            }
-        }
-        self.answer_callers(self.supervisor.placement().standby.contains(&self.me));
-        input
+        else {
+            let is_on_standby = self.placement.borrow().standby.contains(&self.me);
+            self.answer_callers(is_on_standby);
+            return false;
+        };
+        self.on_message(clock, message, node);
+        true
     }
 
-    fn on_output(
-        &mut self,
-        clock: Clock,
-        output: manager::Output,
-        manager: &Manager,
-    ) -> Option<manager::Output> {
-        self.has_work = true;
-        self.supervisor.on_output(clock.elapsed(), output, manager)
+    fn on_output(&mut self, clock: Clock, output: Output, node: &mut Node) {
+        match output {
+            Output::Lease { resource, until } => self.on_lease(clock, resource, until, node),
+            Output::Run { id, task, timeout } => self.run(clock, id, task, timeout, node),
+            Output::Event(Event::Placement(placement)) => {
+                _ = self.placement.send_replace(placement)
+            }
+            Output::Event(Event::Log(line)) => error!("{line}"),
+            _ => {}
+        }
     }
 }
 

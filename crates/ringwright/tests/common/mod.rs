@@ -9,11 +9,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright::corosync::Conf;
-use ringwright_node::unstable::Stack;
 use ringwright_node::unstable::manager::StoredCib;
+use ringwright_node::unstable::{LinkSettings, Stack};
 use ringwright_runtime::{
-    Batch, GroupSession, Knet, Launch, MemoryStore, MulticastGroup, Network, NetworkSocket,
-    NodeHandle, Socket, Store, Transport, Udp,
+    Batch, GroupSession, Knet, Launch, MemoryStore, MulticastGroup, Network, NodeHandle, Socket,
+    Store, Transport, Udp, UdpSocket,
 };
 use ringwright_totem::group::Event;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
@@ -129,7 +129,9 @@ impl LoopbackCluster {
             links = links.with_path(NodeId(node.into()), 0, self.socket_address(node));
         }
         let own = [(0, self.socket_address(me))].into();
-        Network::Knet(Box::new(Knet::new(links, own, None).unwrap()))
+        Network::Knet(Box::new(
+            Knet::new(LinkSettings::new(links, None), own).unwrap(),
+        ))
     }
 
     pub(crate) fn udp(&self, me: u8) -> Udp {
@@ -291,13 +293,13 @@ impl Store for Disk {
 
 /// A transport whose sockets fail on demand.
 pub(crate) struct Flaky {
-    pub(crate) network: Network,
+    pub(crate) udp: Udp,
     pub(crate) fail: Arc<Notify>,
 }
 
 /// A socket of [`Flaky`].
 pub(crate) struct FlakySocket {
-    socket: NetworkSocket,
+    socket: UdpSocket,
     fail: Arc<Notify>,
 }
 
@@ -305,13 +307,13 @@ impl Transport for Flaky {
     type Socket = FlakySocket;
 
     async fn bind(&mut self) -> io::Result<FlakySocket> {
-        let (socket, fail) = (self.network.bind().await?, Arc::clone(&self.fail));
+        let (socket, fail) = (self.udp.bind().await?, Arc::clone(&self.fail));
         Ok(FlakySocket { socket, fail })
     }
 
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut FlakySocket>) {
         let socket = socket.map(|socket| &mut socket.socket);
-        self.network.reconfigure(config, socket);
+        self.udp.reconfigure(config, socket);
     }
 }
 
@@ -339,13 +341,13 @@ impl Socket for FlakySocket {
 
 /// A transport whose sockets stop receiving on demand.
 pub(crate) struct ReceiveBlocker {
-    pub(crate) network: Network,
+    pub(crate) udp: Udp,
     pub(crate) is_blocked: watch::Receiver<bool>,
 }
 
 /// A socket of [`ReceiveBlocker`].
 pub(crate) struct BlockableSocket {
-    socket: NetworkSocket,
+    socket: UdpSocket,
     is_blocked: watch::Receiver<bool>,
 }
 
@@ -353,13 +355,13 @@ impl Transport for ReceiveBlocker {
     type Socket = BlockableSocket;
 
     async fn bind(&mut self) -> io::Result<BlockableSocket> {
-        let (socket, is_blocked) = (self.network.bind().await?, self.is_blocked.clone());
+        let (socket, is_blocked) = (self.udp.bind().await?, self.is_blocked.clone());
         Ok(BlockableSocket { socket, is_blocked })
     }
 
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut BlockableSocket>) {
         let socket = socket.map(|socket| &mut socket.socket);
-        self.network.reconfigure(config, socket);
+        self.udp.reconfigure(config, socket);
     }
 }
 

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use ringwright_node::unstable::{Effect, stack_effect};
-use ringwright_node::{Node, Output};
-use ringwright_totem::{self as totem, Event, NodeId, group};
+use ringwright_node::{Node, Output, Transmit};
+use ringwright_totem::{self as totem, Event, NodeId, Target, group};
 use tokio::task::yield_now;
 use tokio::time;
 use tracing::warn;
@@ -15,7 +16,7 @@ use crate::feed::NodeEvent;
 use crate::optional::HostEvent;
 use crate::request::SessionRequest;
 use crate::sessions::payload_len;
-use crate::{Ended, Socket, Transport};
+use crate::{Ended, LinkSockets, Network, Socket, Transport, knet};
 
 /// Minimum time between two logged send failures.
 const UNSENT_LOG_PERIOD: Duration = Duration::from_secs(10);
@@ -27,25 +28,27 @@ const CONSECUTIVE_DELIVERIES_MAX: usize = 64;
 impl<T: Transport> Driver<T> {
     /// Handles all of the node's outputs, in order.
     pub(super) async fn handle_outputs(&mut self) -> Result<(), Ended> {
-        while let Some(output) = self.node.as_mut().and_then(Node::poll_output) {
+        while let Some(output) = self.poll_output() {
             if let Some(journal) = &mut self.journal
                 && let Some(effect) = stack_effect(&output)
             {
                 journal.output(&effect);
             }
             // Consecutive datagrams are sent together.
-            let is_frame = matches!(
+            let is_datagram = matches!(
                 output,
-                Output::Unstable(Effect::Ring(totem::Output::Transmit { .. }))
+                Output::Transmit(_)
+                    | Output::Unstable(Effect::Ring(totem::Output::Transmit { .. }))
             );
-            if !is_frame && !self.outgoing.is_empty() {
+            if !is_datagram && self.is_sending() {
                 self.send_queued().await;
             }
             match output {
+                Output::Transmit(datagram) => self.queue_datagram(datagram).await,
                 Output::Unstable(Effect::Ring(output)) => match output {
                     totem::Output::Store(stable) => self.store(stable).await?,
                     totem::Output::Preallocate(stable) => self.saver.preallocate(stable),
-                    totem::Output::Transmit { to, bytes } => self.outgoing.push((to, bytes)),
+                    totem::Output::Transmit { to, bytes } => self.queue_frame(to, bytes).await,
                     totem::Output::Group(event) => {
                         if self.deliver(event) {
                             yield_now().await;
@@ -55,24 +58,78 @@ impl<T: Transport> Driver<T> {
                     other => unreachable!("the node promises a form of its own for {other:?}"),
                 },
                 Output::Unstable(effect) => self.on_effect(effect),
-                Output::Drain => {
-                    self.batch.clear();
-                    if let Some(socket) = &mut self.socket {
-                        socket.drain();
-                    }
-                }
-                Output::Ping(node) => {
-                    if let Some(socket) = &mut self.socket {
-                        socket.ping(node);
-                    }
-                }
+                Output::Drain => self.drain(),
+                Output::Ping(peer) => self.ping(peer),
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
-                Output::Event(_) => {}
-                other => unreachable!("this node has no part that returns {other:?}"),
+                Output::Run { .. } | Output::Lease { .. } | Output::Event(_) => {
+                    if let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut()) {
+                        program.on_output(self.clock, output, node);
+                    }
+                }
+                Output::Store(_) => unreachable!("the loop keeps corosync's files instead"),
             }
         }
-        self.send_queued().await;
+        if self.is_sending() {
+            self.send_queued().await;
+        }
         Ok(())
+    }
+
+    fn poll_output(&mut self) -> Option<Output> {
+        let node = self.node.as_mut()?;
+        match &mut self.link_sockets {
+            Some(sockets) => sockets.poll_output(node),
+            None => node.poll_output(),
+        }
+    }
+
+    /// Queues a datagram of knet. Without sockets, it is lost.
+    async fn queue_datagram(&mut self, datagram: Transmit) {
+        let clock = self.clock;
+        if let Some((sockets, node)) = self.links()
+            && let Some(datagram) = sockets.queue(datagram)
+        {
+            sockets.flush(node, clock, true).await;
+            sockets.queue(datagram);
+        }
+    }
+
+    /// Queues a frame of udp or udpu. With knet, the frame's datagrams are queued already.
+    async fn queue_frame(&mut self, to: Target, bytes: Bytes) {
+        let clock = self.clock;
+        if self.socket.is_some() {
+            self.outgoing.push((to, bytes));
+        } else if let Some((sockets, node)) = self.links()
+            && sockets.end_frame(to, &bytes)
+        {
+            sockets.flush(node, clock, to != Target::All).await;
+        }
+    }
+
+    fn is_sending(&self) -> bool {
+        !self.outgoing.is_empty()
+            || self
+                .link_sockets
+                .as_ref()
+                .is_some_and(LinkSockets::is_sending)
+    }
+
+    fn drain(&mut self) {
+        let clock = self.clock;
+        self.batch.clear();
+        if let Some(socket) = &mut self.socket {
+            socket.drain();
+        } else if let Some((sockets, node)) = self.links() {
+            sockets.drain(node, clock);
+        }
+    }
+
+    fn ping(&mut self, peer: NodeId) {
+        if let Some(socket) = &mut self.socket {
+            socket.ping(peer);
+        } else if let Some((sockets, node)) = self.links() {
+            sockets.ping(node, peer);
+        }
     }
 
     /// Passes an event to the local processes of its group. Returns true if they should now get a
@@ -94,15 +151,11 @@ impl<T: Transport> Driver<T> {
     fn on_effect(&mut self, effect: Effect) {
         match effect {
             Effect::Resource(output) => {
-                let resources = self.resources.as_mut().zip(self.node.as_ref());
-                let (resources, node) = resources.expect("a node without resources has no manager");
-                resources.handle_output(
-                    self.clock,
-                    &mut self.log,
-                    &self.feed,
-                    node.stack(),
-                    *output,
-                );
+                let resources = self
+                    .resources
+                    .as_mut()
+                    .expect("a node without resources has no manager");
+                resources.handle_output(self.clock, &mut self.log, &self.feed, *output);
             }
             Effect::Coordination(output) => {
                 let (runner, node) = self
@@ -110,17 +163,36 @@ impl<T: Transport> Driver<T> {
                     .expect("only a runner starts the coordinator");
                 runner.on_output(*output, node);
             }
-            other => unreachable!("this node has no part that returns {other:?}"),
+            Effect::Link(event) => {
+                let links = self
+                    .node
+                    .as_ref()
+                    .and_then(Node::links)
+                    .expect("they have an event");
+                knet::log::event(links.knet().config(), &event);
+            }
+            Effect::KeyChange(step) => knet::log::key_change(step),
+            Effect::Contact(contact) => {
+                if let Network::Knet(knet) = &self.network {
+                    knet.pass_contact(contact);
+                }
+            }
+            Effect::Ring(_) => unreachable!("the caller handles these outputs"),
         }
     }
 
     /// Sends the queued datagrams. A failure is counted, and logged at most every 10 s.
     async fn send_queued(&mut self) {
-        let sent = match &mut self.socket {
-            Some(socket) if !self.outgoing.is_empty() => socket.send(&self.outgoing).await,
-            _ => return self.outgoing.clear(),
+        let clock = self.clock;
+        let sent = if let Some(socket) = &mut self.socket {
+            Some(socket.send(&self.outgoing).await)
+        } else if let Some((sockets, node)) = self.links() {
+            sockets.finish_sending(node, clock).await
+        } else {
+            None
         };
         self.outgoing.clear();
+        let Some(sent) = sent else { return };
         self.failed_sends = match sent {
             Ok(()) => 0,
             Err(_) => self.failed_sends.saturating_add(1),
@@ -138,18 +210,12 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    fn me(&self) -> Option<NodeId> {
-        self.node.as_ref().map(|node| node.stack().config().me())
-    }
-
     fn on_event(&mut self, event: Event) {
         self.log.event(&event);
         match event {
             Event::ConfigTooOld { own, highest } => {
                 self.reason = Some(Ended::ConfigTooOld { own, highest });
             }
-            // The ring has delivered this node's own announcement, so all members have it, and the next step is safe.
-            Event::Rekey { by, phase } if Some(by) == self.me() => self.rekey(phase),
             Event::Killed { by, .. } => self.reason = Some(Ended::Killed { by }),
             _ => {}
         }

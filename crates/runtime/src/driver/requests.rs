@@ -6,16 +6,16 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 use ringwright_node::Node;
-use ringwright_node::unstable::Request;
 #[cfg(feature = "resources")]
 use ringwright_node::unstable::manager;
+use ringwright_node::unstable::{Request, knet};
 use ringwright_totem::{Config, Engine, Input, Instant, Rejected, Target};
 use tracing::{debug, info};
 
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Member, SessionDropped};
-use crate::{Counters, Ended, RequestError, Socket, Statistics, Transport};
+use crate::{Counters, Ended, Knet, Network, RequestError, Socket, Statistics, Transport};
 
 impl<T: Transport> Driver<T> {
     fn statistics(&self) -> Statistics {
@@ -24,7 +24,11 @@ impl<T: Transport> Driver<T> {
         Statistics {
             since_token: visits.map(|visits| self.clock.now().since(visits.accepted)),
             failed_sends: self.failed_sends,
-            knet: self.socket.as_ref().and_then(Socket::knet),
+            knet: self
+                .link_sockets
+                .as_ref()
+                .zip(node)
+                .map(|(sockets, node)| sockets.statistics(node)),
         }
     }
 
@@ -33,7 +37,6 @@ impl<T: Transport> Driver<T> {
         if self.node.is_none() {
             return;
         }
-        self.announce_rekey();
         let now = self.clock.now();
         while let Some(request) = self.blocked_requests.pop_front() {
             if let Some(refused) = self.try_request(now, request) {
@@ -80,20 +83,18 @@ impl<T: Transport> Driver<T> {
                 // The caller may be gone.
                 let _ = reply.send(answer);
             }
-            Some(Control::Reconfigure(config, reply)) => {
-                let result = match self.transport.lacks_address(&config) {
-                    Some(node) => Err(RequestError::NoAddress(node)),
-                    None => self.reconfigure(*config).map_err(RequestError::Rejected),
-                };
-                let _ = reply.send(result);
+            Some(Control::Reconfigure(config, knet, reply)) => {
+                let _ = reply.send(self.reconfigure(*config, knet));
             }
             Some(Control::Direct(datagrams)) => {
-                let datagrams = datagrams.into_iter();
-                self.outgoing
-                    .extend(datagrams.map(|(to, bytes)| (Target::Node(to), bytes)));
+                if let Some(node) = &mut self.node {
+                    for (to, message) in &datagrams {
+                        let to = Target::Node(*to);
+                        node.handle_link_input(self.clock.now(), knet::Input::Send { to, message });
+                    }
+                }
             }
             Some(Control::Attach(coordination)) => self.coordination = Some(coordination),
-            Some(Control::Listen(listener)) => self.listener = Some(listener),
             #[cfg(feature = "resources")]
             Some(Control::Change(change, reply)) => self.change_resources(change, reply),
             Some(Control::Counters(reply)) => {
@@ -126,44 +127,31 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Applies a new configuration, to the node first: if the node refuses it, nothing changes.
-    fn reconfigure(&mut self, config: Config) -> Result<(), Rejected> {
+    fn reconfigure(&mut self, config: Config, knet: Option<Box<Knet>>) -> Result<(), RequestError> {
+        let unreachable = match &self.network {
+            Network::Udp(transport) => transport.lacks_address(&config),
+            Network::Knet(own) => own.lacks_address(knet.as_ref().unwrap_or(own), &config),
+        };
+        if let Some(node) = unreachable {
+            return Err(RequestError::NoAddress(node));
+        }
         // The node hasn't started yet. A temporary engine checks the configuration, which then replaces the initial one.
         if let Some(waiting) = &mut self.setup {
             Engine::new(config.clone(), waiting.stable, waiting.seed, Instant::ZERO)
-                .map_err(Rejected::Config)?;
-            self.transport.reconfigure(&config, None);
-            if let Some(resources) = &mut self.resources {
-                resources.set_nodes(config.nodes().to_vec());
-            }
-            waiting.config = config.with_preallocation(true);
-            return Ok(());
+                .map_err(|why| RequestError::Rejected(Rejected::Config(why)))?;
+            waiting.config = config.clone().with_preallocation(true);
         }
-        self.command(Input::Reconfigure(Box::new(config)))?;
-        if let Some(node) = &self.node {
-            let socket = self.socket.as_mut();
-            self.transport.reconfigure(node.stack().config(), socket);
-            if let Some(resources) = &mut self.resources {
-                resources.set_nodes(node.stack().config().nodes().to_vec());
-            }
+        self.command(Input::Reconfigure(Box::new(config.clone())))
+            .map_err(RequestError::Rejected)?;
+        if let Network::Udp(transport) = &mut self.network {
+            transport.reconfigure(&config, self.socket.as_mut());
+        } else if let Some(knet) = knet {
+            self.reconfigure_links(*knet);
         }
-        self.rekey(0);
+        if let Some(resources) = &mut self.resources {
+            resources.set_nodes(config.nodes().to_vec());
+        }
         Ok(())
-    }
-
-    /// Takes one step of the change to a new key. The next step follows when the members have received its announcement.
-    pub(super) fn rekey(&mut self, step: u32) {
-        let next = self.transport.rekey(step, self.socket.as_mut());
-        self.rekey_next = next.or(self.rekey_next);
-        self.announce_rekey();
-    }
-
-    /// Announces the next step of a key change to the members, as soon as the node's send queue accepts the message.
-    fn announce_rekey(&mut self) {
-        if let Some(phase) = self.rekey_next
-            && self.command(Input::Rekey { phase }).is_ok()
-        {
-            self.rekey_next = None;
-        }
     }
 
     /// Returns the number of datagrams dropped or not sent since the start.
@@ -171,6 +159,12 @@ impl<T: Transport> Driver<T> {
         let mut counters = self.counters;
         if let Some(socket) = &self.socket {
             counters += socket.counters();
+        }
+        if let Some(sockets) = &self.link_sockets {
+            counters += sockets.counters();
+        }
+        if let Some(links) = self.node.as_ref().and_then(Node::links) {
+            counters.rejected += links.knet().stats().unlisted();
         }
         counters
     }

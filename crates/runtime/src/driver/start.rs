@@ -20,7 +20,10 @@ use crate::optional::{Recorder, ResourceRunner};
 use crate::request::channels;
 use crate::sessions::Sessions;
 use crate::store::DynStore;
-use crate::{Batch, Counters, Ended, NodeHandle, Store, Transport, host};
+use crate::{
+    Alarm, Batch, Counters, Ended, LinkSockets, Network, NodeHandle, Program, Store, Transport,
+    host,
+};
 
 /// Why a node was not started.
 #[derive(Debug, thiserror::Error)]
@@ -47,6 +50,10 @@ pub struct Launch {
     directory: Option<Arc<Path>>,
     /// Runs resources, if the node has any.
     resources: Option<Box<dyn ResourceRunner>>,
+    /// Runs the program's own resources, if it has any.
+    program: Option<Box<dyn Program>>,
+    /// The sockets of knet, if they are open already.
+    sockets: Option<LinkSockets>,
     /// Records the node's inputs, if that is wanted.
     journal: Option<Box<dyn Recorder>>,
     /// The thread to run on; `None` for a new thread.
@@ -74,6 +81,8 @@ impl Launch {
             directory: store.directory().map(Into::into),
             store: Box::new(store),
             resources: None,
+            program: None,
+            sockets: None,
             journal: None,
             thread: None,
         })
@@ -88,15 +97,29 @@ impl Launch {
         mut store: impl Store,
         settings: ringwright_node::unstable::manager::Settings,
         executor: impl crate::Executor,
-        program: Option<Box<dyn crate::ProgramResources>>,
     ) -> Result<Self, StartError> {
         let stored = store.load_config().map_err(StartError::Store)?;
         let mut launch = Self::new(config, seed, store)?;
         launch.setup.resources = Some(settings.with_stored_config(stored));
-        launch.resources = Some(Box::new(crate::resources::Resources::new(
-            executor, program,
-        )));
+        launch.resources = Some(Box::new(crate::resources::Resources::new(executor)));
         Ok(launch)
+    }
+
+    /// Gives the node's resources to a program's `supervisor`, whose tasks `program` runs.
+    #[cfg(feature = "resources")]
+    pub fn with_program(
+        mut self,
+        supervisor: ringwright_node::unstable::Supervisor,
+        program: Box<dyn Program>,
+    ) -> Self {
+        (self.setup.supervisor, self.program) = (Some(supervisor), Some(program));
+        self
+    }
+
+    /// Begins with sockets of knet that are open already, so that the caller has seen any error.
+    pub fn with_sockets(mut self, sockets: LinkSockets) -> Self {
+        self.sockets = Some(sockets);
+        self
     }
 
     /// Records the node's inputs in `journal`, unless that is `None`.
@@ -128,14 +151,14 @@ impl Launch {
     /// Panics outside a tokio runtime.
     pub fn start<T: Transport>(
         mut self,
-        transport: T,
+        network: Network<T>,
         address: watch::Receiver<bool>,
     ) -> Result<NodeHandle, StartError> {
         let thread = match self.thread.take() {
             Some(thread) => thread,
             None => NodeThread::start(self.setup.config.me().0).map_err(StartError::Thread)?,
         };
-        Ok(Driver::launch(thread, self, transport, address))
+        Ok(Driver::launch(thread, self, network, address))
     }
 }
 
@@ -143,7 +166,7 @@ impl<T: Transport> Driver<T> {
     fn launch(
         thread: NodeThread,
         launch: Launch,
-        transport: T,
+        network: Network<T>,
         address: watch::Receiver<bool>,
     ) -> NodeHandle {
         let runtime = thread.runtime();
@@ -153,6 +176,8 @@ impl<T: Transport> Driver<T> {
             store,
             directory,
             resources,
+            program,
+            sockets,
             journal,
             ..
         } = launch;
@@ -174,16 +199,20 @@ impl<T: Transport> Driver<T> {
             clock,
             setup: Some(setup),
             node: None,
-            alarm: transport.alarm(),
-            transport,
+            alarm: match &network {
+                Network::Udp(transport) => transport.alarm(),
+                Network::Knet(_) => Alarm::kernel(),
+            },
+            network,
             socket: None,
+            link_sockets: None,
+            first_sockets: sockets,
             bind_at: None,
             bind_pause: Duration::ZERO,
             batch: Batch::new(),
             consecutive_batches: 0,
             unyielded_deliveries: 0,
             outgoing: Vec::new(),
-            listener: None,
             coordination: None,
             address,
             is_address_watched: true,
@@ -203,7 +232,7 @@ impl<T: Transport> Driver<T> {
             conditions: Vec::new(),
             feed,
             resources,
-            rekey_next: None,
+            program,
             reason: None,
             journal,
         };

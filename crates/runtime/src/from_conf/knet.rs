@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use ringwright_conf::{Config, Crypto, KeySource};
+use ringwright_node::unstable::LinkSettings;
 use ringwright_node::unstable::knet::{self, Credentials, Key, Suite};
 use ringwright_totem::NodeId;
 use zeroize::Zeroizing;
@@ -26,7 +27,8 @@ pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), Co
     let (links, own) = links_of(&found, me, config.totem.timing.token());
     let address = own.values().next().ok_or(ConfError::NotListed(me))?.ip();
     let credentials = found.crypto.as_ref().map(credentials).transpose()?;
-    let knet = Knet::new(links, own, credentials).map_err(|error| unusable(&error))?;
+    let knet =
+        Knet::new(LinkSettings::new(links, credentials), own).map_err(|error| unusable(&error))?;
     Ok((Network::Knet(Box::new(knet)), address))
 }
 

@@ -5,7 +5,7 @@ use ringwright_totem::NodeId;
 use tracing::{debug, info, warn};
 
 /// Logs an event. A line about a link names the link, the node and its address.
-pub(super) fn event(config: &Config, event: &Event) {
+pub(crate) fn event(config: &Config, event: &Event) {
     let path = |node: NodeId, link: u8| match config.address(node, link) {
         Some(address) => format!("link {link} to node {node} ({})", address.ip()),
         None => format!("link {link} to node {node}"),
@@ -41,6 +41,17 @@ pub(super) fn event(config: &Config, event: &Event) {
             }
         }
         _ => debug!("{event:?}"),
+    }
+}
+
+/// Logs a step of a change of the key.
+pub(crate) fn key_change(step: u32) {
+    match step {
+        0 => info!(
+            "the key, crypto_cipher or crypto_hash has changed: accepting old and new packets"
+        ),
+        1 => info!("sending packets with the new key"),
+        _ => info!("refusing packets with the old key"),
     }
 }
 

@@ -1,6 +1,6 @@
 //! The UDP sockets of this node's knet links, one for each link.
 //!
-//! A socket is bound while its address is on the machine, and replaced if it fails. `KnetSocket` reads from and writes to these sockets.
+//! A socket is bound while its address is on the machine, and replaced if it fails. `LinkSockets` reads from and writes to these sockets.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -197,12 +197,7 @@ impl Ports {
         lost
     }
 
-    /// Returns when to call [`Ports::update`] even if no address changes.
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        self.retry
-    }
-
-    /// Waits until a socket is ready, or an address changes.
+    /// Waits until a socket is ready, an address changes, or binding is to be retried.
     pub(super) async fn ready(&mut self) {
         let [e0, e1, e2, e3, e4, e5, e6, e7] = &self.ends;
         tokio::select! {
@@ -216,6 +211,7 @@ impl Ports {
             () = e6.ready() => {}
             () = e7.ready() => {}
             () = changed(&mut self.states) => {}
+            () = sleep_until(self.retry) => {}
         }
     }
 
@@ -225,6 +221,13 @@ impl Ports {
             counters += port.counters;
         }
         counters
+    }
+}
+
+async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
+        None => pending().await,
     }
 }
 

@@ -85,11 +85,12 @@ pub fn fill_random(buffer: &mut [u8]) -> io::Result<()> {
 }
 
 /// Reads a clock that all processes of this machine share, so that it doesn't begin again when this process restarts.
+/// Like a node's clock, it goes on while the machine is suspended.
 pub(crate) fn machine_time() -> io::Result<Duration> {
     match Variant::selected()? {
         Variant::Portable => UNIX_EPOCH.elapsed().map_err(io::Error::other),
         #[cfg(target_os = "linux")]
-        Variant::Linux => Ok(nix::time::ClockId::CLOCK_MONOTONIC.now()?.into()),
+        Variant::Linux => Ok(nix::time::ClockId::CLOCK_BOOTTIME.now()?.into()),
     }
 }
 

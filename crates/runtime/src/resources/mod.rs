@@ -9,11 +9,8 @@ mod jobs;
 mod saver;
 
 use std::collections::BTreeMap;
-use std::future::poll_fn;
-use std::task::{Context, Poll};
 
-use ringwright_node::unstable::Stack;
-use ringwright_node::unstable::manager::{Change, Event, Input, Manager, Output};
+use ringwright_node::unstable::manager::{Change, Event, Input, Output};
 use ringwright_totem::NodeEntry;
 
 use crate::BoxFuture;
@@ -28,25 +25,10 @@ use saver::ConfigSaver;
 
 pub use executor::{Executor, NoExecutor};
 
-/// The resources that a program implements itself. They see each output of the manager before the [`Executor`] does. The crate
-/// `ringwright` implements this trait.
-pub trait ProgramResources: Send {
-    /// Returns `Pending` until [`Self::next_input`] has work.
-    fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()>;
-
-    /// Returns the next input for the manager. The loop calls this in each turn, until there is none.
-    fn next_input(&mut self, clock: Clock, manager: &Manager) -> Option<Input>;
-
-    /// Handles an output of the manager, or returns it if it is for the executor, the store or the log.
-    fn on_output(&mut self, clock: Clock, output: Output, manager: &Manager) -> Option<Output>;
-}
-
 /// The loop's state for resources.
 pub(crate) struct Resources<E> {
     /// Saves the resource configuration.
     saver: ConfigSaver,
-    /// The program's own resources; `None` in the daemon.
-    program: Option<Box<dyn ProgramResources>>,
     /// Work in progress at the executor.
     jobs: Jobs<E>,
     /// The callers that wait for the result of a change, by the id of the change.
@@ -56,9 +38,8 @@ pub(crate) struct Resources<E> {
 }
 
 impl<E: Executor> Resources<E> {
-    pub(crate) fn new(executor: E, program: Option<Box<dyn ProgramResources>>) -> Self {
+    pub(crate) fn new(executor: E) -> Self {
         Self {
-            program,
             saver: ConfigSaver::default(),
             jobs: Jobs::new(executor),
             changes: BTreeMap::new(),
@@ -68,24 +49,14 @@ impl<E: Executor> Resources<E> {
 }
 
 impl<E: Executor> ResourceRunner for Resources<E> {
-    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Option<Input>> {
+    fn next<'a>(&'a mut self, store: &'a SharedStore) -> BoxFuture<'a, Input> {
         Box::pin(async {
-            let program = poll_fn(|cx| {
-                self.program
-                    .as_mut()
-                    .map_or(Poll::Pending, |it| it.poll_work(cx))
-            });
             tokio::select! {
                 biased;
-                job = self.jobs.next() => Some(job),
-                stored = self.saver.next_saved(store) => Some(stored),
-                () = program => None,
+                job = self.jobs.next() => job,
+                stored = self.saver.next_saved(store) => stored,
             }
         })
-    }
-
-    fn program_input(&mut self, clock: Clock, node: &Stack) -> Option<Input> {
-        self.program.as_mut()?.next_input(clock, node.manager()?)
     }
 
     fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
@@ -99,19 +70,7 @@ impl<E: Executor> ResourceRunner for Resources<E> {
         Input::Change { id, change }
     }
 
-    fn handle_output(
-        &mut self,
-        clock: Clock,
-        log: &mut Log,
-        feed: &Feed,
-        node: &Stack,
-        output: Output,
-    ) {
-        let output = match self.program.as_mut().zip(node.manager()) {
-            Some((program, manager)) => program.on_output(clock, output, manager),
-            None => Some(output),
-        };
-        let Some(output) = output else { return };
+    fn handle_output(&mut self, clock: Clock, log: &mut Log, feed: &Feed, output: Output) {
         match output {
             Output::Store(config) => self.saver.save(config),
             Output::Act(action) => self.jobs.act(clock, action),

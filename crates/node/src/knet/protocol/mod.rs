@@ -105,21 +105,10 @@ impl Knet {
         Ok(knet)
     }
 
-    /// Declares that the node was running before with other sockets, for example before its address went away for a moment. Unlike a
-    /// starting node, it then doesn't wait for its peers to bring up their links. `number` is the last [`Knet::number`] of the earlier
-    /// instance.
-    #[must_use]
-    pub fn resumed(mut self, number: u32) -> Self {
-        self.number = number;
-        self.joining = None;
-        let links = self.hosts.iter_mut().flat_map(|host| &mut host.links);
-        links.for_each(|link| link.expect_return(self.wake));
-        self
-    }
-
     /// Forgets what it knows of its peers, after the node's sockets were gone for a while. Unlike a
     /// starting node, it doesn't wait for its peers to bring up their links.
-    pub(crate) fn resume(&mut self, now: Instant) {
+    #[expect(clippy::missing_panics_doc, reason = "the configuration was checked")]
+    pub fn resume(&mut self, now: Instant) {
         (self.hosts, self.joining, self.wake) = (PeerHosts::default(), None, now);
         self.reconfigure(now, self.config.clone())
             .expect("this configuration is in force");
@@ -226,11 +215,6 @@ impl Knet {
     pub fn is_reachable(&self, node: NodeId) -> bool {
         self.find(node)
             .is_some_and(|index| self.hosts[index].is_reachable())
-    }
-
-    /// Returns the [number](crate::knet::packet::Data::number) of the last message sent.
-    pub fn number(&self) -> u32 {
-        self.number
     }
 
     /// Returns the counters.
