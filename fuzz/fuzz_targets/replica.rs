@@ -10,7 +10,7 @@ use ringwright_replica::{Config, Failure, Log, Output, Peers, Replica, SnapshotF
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 /// The decoder of a program's snapshots, which is private to its crate.
-#[path = "../../crates/ringwright/src/replica/codec.rs"]
+#[path = "../../crates/ringwright/src/replication/replica/codec.rs"]
 #[expect(dead_code, reason = "only the decoder is used")]
 mod codec;
 

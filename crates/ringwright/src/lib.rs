@@ -72,18 +72,24 @@
 
 mod address;
 #[cfg(feature = "admin")]
+#[path = "replication/admin.rs"]
 mod admin;
 mod builder;
+#[path = "replication/cluster/mod.rs"]
 mod cluster;
+#[path = "replication/coordination.rs"]
 mod coordination;
 #[cfg(feature = "corosync-conf")]
 pub mod corosync;
 mod directory;
 mod error;
 pub mod group;
+#[path = "replication/health.rs"]
 mod health;
+#[path = "replication/heartbeat.rs"]
 mod heartbeat;
 mod node;
+#[path = "replication/replica/mod.rs"]
 pub mod replica;
 #[cfg(feature = "resources")]
 pub mod resource;
