@@ -6,8 +6,8 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::OpenError;
-use ringwright::{ClusterError, Node, Replica};
+use ringwright::Node;
+use ringwright::replication::{ClusterError, OpenError, Replica, ReplicatedNode};
 use ringwright_turmoil::{FaultKind, Roster, Search, Trial, shutdown_signal};
 use tokio::time::{sleep, timeout};
 use turmoil::Sim;
@@ -68,6 +68,7 @@ impl Program {
             }
             let peers = names.iter().map(|it| (id(it), it));
             let builder = Node::builder(id(&self.name))
+                .replication()
                 .peers(peers)
                 .key([7; 32])
                 .store("/data");
@@ -88,7 +89,7 @@ impl Program {
         }
     }
 
-    async fn use_ledger(&self, node: &Node) {
+    async fn use_ledger(&self, node: &ReplicatedNode) {
         // The backup only exists after the first command, and the setting stays in place from then on.
         // The history is short, so that readers fall behind.
         let open = || node.replica("ledger", Ledger::new(self.load)).history(2000);
@@ -152,8 +153,8 @@ impl Program {
     }
 
     /// Does what an operator does after changing the list of hosts: tells the cluster.
-    async fn operate(&self, node: &Node) -> Result<(), ClusterError> {
-        let members = node.watch_members().await?;
+    async fn operate(&self, node: &ReplicatedNode) -> Result<(), ClusterError> {
+        let members = node.watch_peers();
         let is_founder = self.has_lone_founder && self.name == "n1";
         if is_founder && !std::mem::replace(&mut self.notes.borrow_mut().is_founded, true) {
             node.found().await?;
@@ -161,21 +162,24 @@ impl Program {
         loop {
             sleep(Duration::from_secs(1)).await;
             let (names, known) = (self.roster.names(), members.borrow().clone());
-            let new = names.iter().find(|it| !known.peers.contains_key(&id(it)));
+            let new = names
+                .iter()
+                .find(|it| !known.addresses.contains_key(&id(it)));
             let old = known
-                .peers
+                .addresses
                 .keys()
                 .find(|peer| names.iter().all(|it| id(it) != **peer));
+            let is_quorate = node.watch_members().borrow().is_quorate;
             // It tries again after an error.
             let _ = match (new, old) {
-                (Some(name), _) if known.is_quorate => node.add_peer(id(name), name).await,
-                (_, Some(peer)) if known.is_quorate => node.remove_peer(*peer).await,
+                (Some(name), _) if is_quorate => node.add_peer(id(name), name).await,
+                (_, Some(peer)) if is_quorate => node.remove_peer(*peer).await,
                 _ => Ok(()),
             };
         }
     }
 
-    async fn own(&self, node: &Node) -> Result<(), ClusterError> {
+    async fn own(&self, node: &ReplicatedNode) -> Result<(), ClusterError> {
         if self.drops_futures && self.name == "n1" {
             drop(timeout(Duration::ZERO, node.lead("indexer")).await);
             drop(timeout(Duration::ZERO, node.assign("shards", 0..4)).await);

@@ -4,8 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Change, ChangesError, RequestId};
-use ringwright::{Replica, State};
+use ringwright::replication::{ApplyError, Change, ChangesError, Replica, RequestId, State};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 

@@ -128,7 +128,7 @@ fn random_schedules_hold_and_are_reproducible() {
 
 fn with_application<A: Future<Output = ()> + Send + 'static>(
     settings: Settings,
-    application: impl Fn(NodeId, ringwright::Node) -> A + Send + Sync + 'static,
+    application: impl Fn(NodeId, ringwright::replication::ReplicatedNode) -> A + Send + Sync + 'static,
 ) -> ScriptedCluster<Turmoil> {
     let mut c = ScriptedCluster::over(Turmoil::with_application(&settings, application), settings);
     for node in 1..=3 {
@@ -148,7 +148,7 @@ fn an_address_moves_between_modelled_kernels() {
         let (text, base) = (CIB.into(), None);
         if me == NodeId(1) {
             sleep(Duration::from_secs(2)).await;
-            ringwright::internal::runtime(&node)
+            ringwright::unstable::runtime(&node)
                 .change(Change::Replace {
                     text,
                     based_on: base,

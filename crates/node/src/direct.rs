@@ -57,6 +57,7 @@ pub(crate) fn is_direct(datagram: &[u8]) -> bool {
 }
 
 /// Returns the format of a direct datagram, unless this release reads it; 0 for a datagram without a format.
+#[cfg(any(test, feature = "replication"))]
 pub(crate) fn unknown_format(datagram: &[u8]) -> Option<u8> {
     match *datagram.strip_prefix(DIRECT)? {
         [topic, ..] if topic & HAS_FORMAT == 0 => Some(0),

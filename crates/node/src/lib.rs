@@ -28,6 +28,7 @@ extern crate alloc;
 extern crate std;
 
 mod config;
+#[cfg_attr(not(feature = "replication"), path = "no_coordination.rs")]
 mod coordination;
 mod direct;
 mod event;

@@ -7,7 +7,8 @@
 
 use std::error::Error;
 
-use ringwright::{Node, State};
+use ringwright::Node;
+use ringwright::replication::State;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -35,7 +36,9 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
     let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
-    let node = Node::builder(me.parse()?).peers((1..).zip(peers.split(',')));
+    let node = Node::builder(me.parse()?)
+        .replication()
+        .peers((1..).zip(peers.split(',')));
     let node = node.key(key).start().await?;
     let counter = node.replica("hits", Counter::default()).in_memory().await?;
     let mut lines = BufReader::new(tokio::io::stdin()).lines();

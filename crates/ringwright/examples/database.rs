@@ -18,8 +18,8 @@ use redb::{
     Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, TableDefinition,
     WriteTransaction,
 };
-use ringwright::replica::{Checkpoint, Storage, WithStorage};
-use ringwright::{Node, Replica};
+use ringwright::Node;
+use ringwright::replication::{Checkpoint, Replica, Storage, WithStorage};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -194,6 +194,7 @@ async fn main() -> Result<()> {
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
     let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
     let node = Node::builder(me)
+        .replication()
         .peers(peers)
         .key(key)
         .store(directory)

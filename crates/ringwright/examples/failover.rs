@@ -51,14 +51,16 @@ async fn main() -> Result {
         .constraint(Constraint::order("ip", "worker"))
         .start()
         .await?;
-    let mut placement = node.watch_placement()?;
+    let mut placement = node.watch_placement();
     let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     loop {
         tokio::select! {
             changed = placement.changed() => changed?,
             _ = &mut interrupted => break,
         }
-        println!("{}", node.why("worker").await?);
+        if let Some(explanation) = node.why("worker").await? {
+            println!("{explanation}");
+        }
     }
     println!("{}", node.leave().await);
     Ok(())

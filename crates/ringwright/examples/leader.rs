@@ -10,7 +10,8 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 
-use ringwright::{Leadership, Node};
+use ringwright::Node;
+use ringwright::replication::Leadership;
 use tokio::io::AsyncReadExt;
 
 const USAGE: &str = "usage: leader --me ID --peers ADDRESS,ADDRESS,… [--store DIRECTORY]";
@@ -27,7 +28,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
 
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
     let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
-    let mut builder = Node::builder(me).peers((1..).zip(peers)).key(key);
+    let mut builder = Node::builder(me)
+        .replication()
+        .peers((1..).zip(peers))
+        .key(key);
     if let Some(directory) = arguments.get("--store") {
         builder = builder.store(directory);
     }

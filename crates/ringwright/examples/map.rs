@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::error::Error;
 use std::net::IpAddr;
 
-use ringwright::replica::ApplyError;
-use ringwright::{Node, Replica, State};
+use ringwright::Node;
+use ringwright::replication::{ApplyError, Replica, State};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -78,7 +78,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind((peers[&me], 7000)).await?;
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
     let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
-    let node = Node::builder(me).peers(peers).key(key).store(store);
+    let node = Node::builder(me)
+        .replication()
+        .peers(peers)
+        .key(key)
+        .store(store);
     let map = node.start().await?.replica("map", Map::default()).await?;
     loop {
         tokio::spawn(serve(map.clone(), listener.accept().await?.0));

@@ -1,126 +1,46 @@
-//! The peer directory of a node that was started by a [`Builder`](crate::Builder): a task that tracks where each other node is and which
-//! key is in use, and reconfigures the links and the ring to match.
+//! The peer directory of a node that was started by a [`Builder`](crate::Builder): a task that tracks where each other node is,
+//! and reconfigures the links and the ring to match.
 //!
-//! The ring admits every node that has the key, so that a node which was away while the cluster changed can catch up. Only the cluster's
-//! agreed list of peers says who votes. A node that doesn't answer is looked for at the addresses that its name resolves to, and at the
-//! address from which it last pinged this node. A node that answers but isn't in the ring is told where the other nodes are, because it
-//! can't join before it reaches all of them.
-//!
-//! The links check the cluster id and the disk id of each peer, so neither a node of another cluster nor a retired disk gets into the ring.
+//! A node that doesn't answer is looked for at the addresses that its name resolves to, and at the
+//! address from which it last pinged this node. A node that answers but isn't in the ring is told
+//! where the other nodes are, because it can't join before it reaches all of them.
 
 use std::collections::BTreeSet;
-use std::fmt::Write;
+use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
-use ringwright_node::unstable::coordination::{ClusterInput, View};
 use ringwright_node::unstable::knet::{self, Credentials, LinkStatus, NODES_MAX};
 use ringwright_node::unstable::{Contact, LinkSettings, Topic};
-use ringwright_replica::Identity;
-use ringwright_replica::format::FORMAT;
-use ringwright_runtime::{Knet, LinkSockets, files, host};
+use ringwright_runtime::{Knet, LinkSockets, NodeHandle};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{Config, NodeId, quorum};
-use tokio::sync::{mpsc, oneshot};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
-use crate::Node;
-use crate::address::{Address, ParsedAddress};
-use crate::error::Refusal;
-use crate::secret::{Secret, public_credentials};
+use crate::address::ParsedAddress;
 
 /// How often the nodes that don't answer are looked for. Each address is tried for twice this time.
 const PERIOD: Duration = Duration::from_secs(1);
 /// A node that is neither in this node's settings nor in the agreed list is forgotten after it has been silent for this long.
 const UNLISTED_TIMEOUT: Duration = Duration::from_mins(1);
-/// Extra time that an empty node listens for an existing cluster, to allow for a ping's travel time and for late timers.
-const LISTEN_SLACK: Duration = Duration::from_millis(250);
 /// How many pings from unconnected nodes may be queued. Further pings are dropped, which is harmless because they are repeated.
 const CONTACTS_MAX: usize = 128;
-/// The name of the file with the agreed peers' addresses and the fingerprint of the key in use. A restarted node needs both before it can
-/// reach the other nodes.
-const FILE: &str = "peers";
-
-/// The credentials in use, and the credentials that the cluster is about to change to.
-#[derive(Debug)]
-pub(crate) struct Keys {
-    /// The cluster's name, from which the credentials are derived together with the secret.
-    name: String,
-    /// The credentials with which packets are sent.
-    present: Credentials,
-    /// The new credentials, which are already accepted, while a change of the key is in progress.
-    next: Option<Credentials>,
-}
-
-impl Keys {
-    /// Derives the credentials. With a `previous` secret, the node starts in the middle of a change from that secret to `key`.
-    pub(crate) fn new(
-        name: &str,
-        key: &Secret,
-        previous: Option<&Secret>,
-    ) -> Result<Self, Refusal> {
-        let (present, next) = (
-            previous.unwrap_or(key).credentials(name)?,
-            key.credentials(name)?,
-        );
-        let next = Some(next).filter(|next| *next != present);
-        Ok(Self {
-            name: name.into(),
-            present,
-            next,
-        })
-    }
-
-    /// Returns the credentials for a cluster without encryption.
-    pub(crate) fn clear(name: &str) -> Self {
-        Self {
-            name: name.into(),
-            present: public_credentials(name),
-            next: None,
-        }
-    }
-
-    /// Returns the fingerprint of the newest credentials.
-    pub(crate) fn fingerprint(&self) -> u32 {
-        self.next.as_ref().unwrap_or(&self.present).fingerprint()
-    }
-
-    /// Begins a change to a new secret, or cancels a change if `key` is the secret in use.
-    fn prepare(&mut self, key: &Secret) -> Result<(), Refusal> {
-        let next = key.credentials(&self.name)?;
-        self.next = Some(next).filter(|next| *next != self.present);
-        Ok(())
-    }
-
-    /// Switches to the new credentials at once if `fingerprint` shows that the node was already using them before its restart.
-    ///
-    /// The node never switches in the other direction. After a rollback, its two keys may be given in the opposite order. If it then sent
-    /// packets with the key that was only tried out, every node that still accepts that key would change to it.
-    fn resume(&mut self, fingerprint: u32) {
-        if let Some(next) = self.next.take_if(|it| it.fingerprint() == fingerprint) {
-            self.present = next;
-        }
-    }
-}
-
-/// A request to accept a new secret, and the channel for the reply.
-pub(crate) type KeyChange = (Secret, oneshot::Sender<Result<(), Refusal>>);
 
 /// What is known about the address of another node.
 #[derive(Debug)]
-struct Entry {
+pub(crate) struct Entry {
     /// The node's address in this node's settings.
-    given: Option<ParsedAddress>,
+    pub(crate) given: Option<ParsedAddress>,
     /// The node's address in the cluster's agreed list.
-    agreed: Option<ParsedAddress>,
+    pub(crate) agreed: Option<ParsedAddress>,
     /// The socket address that the link to the node uses.
-    address: Option<SocketAddr>,
+    pub(crate) address: Option<SocketAddr>,
     /// Until when that socket address is kept even if the node doesn't answer.
     stays_until: Option<Instant>,
     /// When the node last answered or sent a ping.
@@ -173,22 +93,20 @@ pub(crate) struct PeerDirectory {
     /// This node's id.
     me: u32,
     /// The other nodes, by id.
-    entries: VecMap<u32, Entry>,
-    /// The current and the next credentials.
-    keys: Keys,
-    /// The ids of the cluster, of this node's disk and of the voters' disks, as they were last given to the links.
-    identity: Identity,
+    pub(crate) entries: VecMap<u32, Entry>,
+    /// The credentials with which packets are sent.
+    pub(crate) credentials: Credentials,
+    /// The new credentials, which are already accepted, while a change of the key is in progress.
+    pub(crate) next_credentials: Option<Credentials>,
+    /// The ids of the cluster and of its disks, which the links check; `None` without replication.
+    pub(crate) identity: Option<knet::Identity>,
     /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
-    timing: TimingKeys,
-    /// votequorum's options, for a node with a quorum rule or resources. Only the nodes in this node's settings are then admitted, because
+    pub(crate) timing: TimingKeys,
+    /// votequorum's options; `None` if the voters of a replicated cluster decide on quorum. With options, only the nodes in this node's settings are admitted, because
     /// votequorum would count the vote of any member.
     votequorum: Option<quorum::Options>,
-    /// The node's directory on disk, if it has one.
-    path: Option<PathBuf>,
-    /// The text that was last read from or written to the file `peers`.
-    stored: String,
-    /// The last task that writes the file.
-    writer: Option<JoinHandle<()>>,
+    /// When the silent nodes are looked for next.
+    due: Instant,
     /// The address of the socket, once it is bound.
     bound: Option<SocketAddr>,
     /// This node's own name, while the node listens on all addresses of an IP version that it has only guessed.
@@ -204,33 +122,42 @@ pub(crate) struct PeerDirectory {
     /// The name lookups in progress, each with the id of its node.
     lookups: JoinSet<(u32, Vec<SocketAddr>)>,
     /// True if something has changed that the running node hasn't been told yet.
-    is_changed: bool,
+    pub(crate) is_changed: bool,
+}
+
+/// What a [`PeerDirectory`] has waited for.
+pub(crate) enum News {
+    /// It is time to look for the silent nodes.
+    Due,
+    /// The names of the node with this id have these addresses.
+    Resolved(u32, Vec<SocketAddr>),
+    /// This node's own name has these addresses.
+    OwnName(Vec<SocketAddr>),
+    /// A packet has arrived that says where a peer is.
+    Contact(Contact),
 }
 
 impl PeerDirectory {
-    pub(crate) async fn new(
+    pub(crate) fn new(
         me: u32,
         places: VecMap<u32, ParsedAddress>,
-        keys: Keys,
-        identity: Identity,
+        credentials: Credentials,
         timing: TimingKeys,
         votequorum: Option<quorum::Options>,
-        path: Option<PathBuf>,
     ) -> Self {
         let others = places.into_iter().filter(|(id, _)| *id != me);
         let (callers, calls) = mpsc::channel(CONTACTS_MAX);
-        let mut this = Self {
+        Self {
             me,
             entries: others
                 .map(|(id, place)| (id, Entry::new(Some(place))))
                 .collect(),
-            keys,
-            identity,
+            credentials,
+            next_credentials: None,
+            identity: None,
             timing,
             votequorum,
-            path,
-            stored: String::new(),
-            writer: None,
+            due: Instant::now(),
             bound: None,
             own_name: None,
             own_lookup: JoinSet::new(),
@@ -239,38 +166,11 @@ impl PeerDirectory {
             calls,
             lookups: JoinSet::new(),
             is_changed: false,
-        };
-        if let Some(file) = this.path.as_ref().map(|it| it.join(FILE)) {
-            // The file only has hints, so it doesn't matter if it is damaged or missing.
-            let bytes = host::on_disk(move || files::read(&file))
-                .await
-                .flatten()
-                .ok()
-                .flatten();
-            let text = String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned();
-            let lines = text.lines().filter_map(|line| line.split_once(' '));
-            let format = lines.clone().find(|(word, _)| *word == "format");
-            if let Some(format) = format
-                .and_then(|it| it.1.parse::<u8>().ok())
-                .filter(|it| *it != FORMAT)
-            {
-                warn!(
-                    "the file `{FILE}` has format {format} and not format {FORMAT}, so it is neither used nor changed"
-                );
-                this.path = None;
-                return this;
-            }
-            if let Some((_, key)) = lines.clone().find(|(word, _)| *word == "key") {
-                this.keys.resume(key.parse().unwrap_or_default());
-            }
-            this.set_agreed(lines.filter_map(|(id, address)| Some((id.parse().ok()?, address))));
-            this.stored = text;
         }
-        this
     }
 
     /// Returns the entry for a node, and creates it unless the list of nodes is fixed or full.
-    fn entry(&mut self, id: u32) -> Option<&mut Entry> {
+    pub(crate) fn entry(&mut self, id: u32) -> Option<&mut Entry> {
         let may_grow = self.votequorum.is_none() && self.entries.len() + 1 < NODES_MAX;
         if id != self.me && may_grow && !self.entries.contains_key(&id) {
             self.entries.insert(id, Entry::new(None));
@@ -279,30 +179,9 @@ impl PeerDirectory {
         self.entries.get_mut(&id)
     }
 
-    /// Replaces the addresses from the cluster's agreed list.
-    fn set_agreed<'a>(&mut self, peers: impl Iterator<Item = (u32, &'a str)>) {
-        self.entries.values_mut().for_each(|it| it.agreed = None);
-        for (id, address) in peers {
-            if let Ok(place) = Address::from(address).of_peer(id)
-                && let Some(entry) = self.entry(id)
-            {
-                entry.agreed = Some(place);
-            }
-        }
-    }
-
-    fn timing(&self) -> Timing {
+    pub(crate) fn timing(&self) -> Timing {
         Timing::resolve(&self.timing, self.entries.len() + 1)
             .expect("the builder has checked the settings")
-    }
-
-    /// Returns how long an empty node with `listed` peers in its settings listens for an existing cluster before it founds a new one.
-    ///
-    /// The settings may date from the first start of a cluster that has since grown to almost twice its size. The other nodes of that
-    /// cluster ping a silent node four times within their token timeout.
-    pub(crate) fn listening_time(&self, listed: usize) -> Duration {
-        let timing = Timing::resolve(&self.timing, (2 * listed - 1).min(NODES_MAX));
-        timing.unwrap_or_else(|_| self.timing()).token() / 4 + LISTEN_SLACK
     }
 
     /// Returns the ring's configuration, which lists every known node.
@@ -318,17 +197,11 @@ impl PeerDirectory {
 
     /// Builds the transport for the current addresses, identities and keys.
     fn transport(&self, listen: SocketAddr) -> Knet {
-        let voters = self.identity.voters.iter();
-        let identity = knet::Identity {
-            cluster: self.identity.history,
-            disk: self.identity.disk.unwrap_or_default(),
-            generation: self.identity.generation,
-            voters: voters
-                .map(|(id, it)| (NodeId(id), (it.disk, it.generation)))
-                .collect(),
-        };
-        let links = knet::Config::new(NodeId(self.me), self.timing().token());
-        let links = links.with_callers(true).with_identity(identity);
+        let mut links =
+            knet::Config::new(NodeId(self.me), self.timing().token()).with_callers(true);
+        if let Some(identity) = &self.identity {
+            links = links.with_identity(identity.clone());
+        }
         let paths = self
             .entries
             .iter()
@@ -337,8 +210,8 @@ impl PeerDirectory {
             links.with_path(id, 0, address)
         });
         let links = LinkSettings {
-            next: self.keys.next.clone(),
-            ..LinkSettings::new(links, Some(self.keys.present.clone()))
+            next: self.next_credentials.clone(),
+            ..LinkSettings::new(links, Some(self.credentials.clone()))
         };
         let knet =
             Knet::new(links, [(0, listen)].into()).expect("ids and their number are checked");
@@ -407,110 +280,69 @@ impl PeerDirectory {
     }
 
     /// Passes changed addresses, identities or keys to the running node.
-    async fn apply(&mut self, node: &Node) {
+    pub(crate) async fn apply(&mut self, node: &NodeHandle) {
         if let Some(listen) = self.bound
             && std::mem::take(&mut self.is_changed)
         {
             let knet = Some(Box::new(self.transport(listen)));
-            if let Err(error) = node.runtime.reconfigure(self.config(), knet).await {
+            if let Err(error) = node.reconfigure(self.config(), knet).await {
                 warn!("the list of peers can't be applied: {error}");
             }
         }
     }
 
-    /// Runs the task until the node ends or the program drops its last handle.
-    pub(crate) async fn run(mut self, node: Node, mut key_changes: mpsc::Receiver<KeyChange>) {
-        let mut view = node.published.view.clone();
-        let mut due = Instant::now();
+    /// Runs the task until the node ends, or the program drops its last sender for `handles`.
+    pub(crate) async fn run(mut self, node: NodeHandle, mut handles: mpsc::Receiver<Infallible>) {
         loop {
-            let mut accepted = None;
             tokio::select! {
                 biased;
                 _ = node.ended() => return,
-                change = key_changes.recv() => match change {
-                    Some((key, reply)) => (accepted, self.is_changed) = (Some((reply, self.keys.prepare(&key))), true),
-                    None => return,
-                },
-                Ok(()) = view.changed() => {
-                    let view = view.borrow_and_update().clone();
-                    self.on_view(&view);
-                }
-                () = sleep_until(due) => {
-                    due = Instant::now() + PERIOD;
-                    self.check_peers(&node).await;
-                }
-                Some(Ok((id, found))) = self.lookups.join_next() => self.on_resolved(id, found),
-                Some(Ok(found)) = self.own_lookup.join_next() => self.on_own_name_resolved(&found),
-                Some(call) = self.calls.recv() => self.on_contact(&node, call),
+                None = handles.recv() => return,
+                news = self.wait() => self.handle(&node, news).await,
             }
             self.apply(&node).await;
-            if let Some((reply, result)) = accepted {
-                // The other nodes are only told about the key now that this node's links accept it.
-                node.coordinate(ClusterInput::Key(self.keys.fingerprint()).into());
-                // The caller may be gone.
-                let _ = reply.send(result);
-            }
         }
     }
 
-    /// Handles a new view of the cluster: completes a change of the key, and stores the agreed addresses.
-    fn on_view(&mut self, view: &View) {
-        if view.identity != self.identity {
-            (self.identity, self.is_changed) = (view.identity.clone(), true);
-        }
-        // An outdated registry must not change the key or overwrite the stored addresses.
-        if !view.is_current {
-            return;
-        }
-        let (registry, key) = (&view.registry, self.keys.fingerprint());
-        let ready = registry.running().filter(|(.., it)| it.key == key);
-        let ready: BTreeSet<u32> = ready.map(|(_, id, _)| id).collect();
-        // Absent voters are waited for too. Such a voter may just be restarting, and the change can be rolled back until the last voter has
-        // the key.
-        let is_ready = view.members.is_subset(&ready) && registry.voters().is_subset(&ready);
-        if let Some(next) = self.keys.next.take_if(|_| is_ready) {
-            info!("all voters and members have the new key, and change to it");
-            (self.keys.present, self.is_changed) = (next, true);
-        }
-        let peers = || registry.peers().iter().map(|(id, it)| (*id, &*it.address));
-        let text = format!("format {FORMAT}\nkey {}\n", self.keys.present.fingerprint());
-        let text = peers().fold(text, |mut text, (id, address)| {
-            let _ = writeln!(text, "{id} {address}");
-            text
-        });
-        if text != self.stored {
-            self.set_agreed(peers());
-            self.stored.clone_from(&text);
-            let unplaced = self.entries.iter().filter(|(_, it)| it.address.is_none());
-            for id in unplaced.map(|(id, _)| *id).collect::<Vec<_>>() {
-                self.resolve(id);
-            }
-            self.store(text);
+    /// Waits until there is something to do. Cancel safe.
+    pub(crate) async fn wait(&mut self) -> News {
+        tokio::select! {
+            biased;
+            () = sleep_until(self.due) => News::Due,
+            Some(Ok((id, found))) = self.lookups.join_next() => News::Resolved(id, found),
+            Some(Ok(found)) = self.own_lookup.join_next() => News::OwnName(found),
+            Some(contact) = self.calls.recv() => News::Contact(contact),
         }
     }
 
-    /// Writes the file `peers` in the background.
-    fn store(&mut self, text: String) {
-        if let Some(directory) = self.path.clone() {
-            let write = move || {
-                files::replace(&directory, &directory.join(FILE), text.as_bytes()).map(drop)
-            };
-            let earlier = self.writer.take();
-            self.writer = Some(host::spawn(async {
-                // Two writers at once would share a temporary file, and the older text could end up in place.
-                if let Some(earlier) = earlier {
-                    let _ = earlier.await;
+    pub(crate) async fn handle(&mut self, node: &NodeHandle, news: News) {
+        match news {
+            News::Due => {
+                self.due = Instant::now() + PERIOD;
+                self.check_peers(node).await;
+            }
+            News::Resolved(id, found) => self.on_resolved(id, found),
+            News::OwnName(found) => self.on_own_name_resolved(&found),
+            // With a pong, the node has received a ping at the address that this node has for it,
+            // so it is the right node. It only sends from another address, as a host with several
+            // addresses or behind NAT does.
+            News::Contact(Contact::Ping { node, from, .. } | Contact::Pong { node, from }) => {
+                self.on_heard(node.0, from);
+            }
+            News::Contact(Contact::Addresses(bytes)) => {
+                let places: Vec<(u16, SocketAddr)> =
+                    postcard::from_bytes(&bytes).unwrap_or_default();
+                for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
+                    self.on_heard(id.into(), address);
                 }
-                if let Err(error) = host::on_disk(write).await.flatten() {
-                    warn!("the peers' addresses can't be stored: {error}");
-                }
-            }));
+            }
+            News::Contact(Contact::Retired) => {}
         }
     }
 
     /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of the silent nodes again.
-    async fn check_peers(&mut self, node: &Node) {
-        let links = node.runtime.links().await.unwrap_or_default();
+    async fn check_peers(&mut self, node: &NodeHandle) {
+        let links = node.links().await.unwrap_or_default();
         introduce(node, &links).await;
         self.own_name
             .take_if(|_| links.iter().any(|link| link.is_up));
@@ -539,7 +371,7 @@ impl PeerDirectory {
     }
 
     /// Starts to resolve a node's names, unless that is already in progress.
-    fn resolve(&mut self, id: u32) {
+    pub(crate) fn resolve(&mut self, id: u32) {
         let Some(entry) = self.entries.get_mut(&id).filter(|it| !it.is_resolving) else {
             return;
         };
@@ -588,38 +420,6 @@ impl PeerDirectory {
         }
     }
 
-    /// Handles a packet that arrived without a working link.
-    fn on_contact(&mut self, node: &Node, call: Contact) {
-        let (id, from, has_cluster) = match call {
-            Contact::Ping {
-                node,
-                from,
-                has_cluster,
-            } => (node.0, from, has_cluster),
-            // The node has received a ping at the address that this node has for it, so it is the right node. It only sends from another
-            // address, as a host with several addresses or behind NAT does.
-            Contact::Pong { node, from } => return self.on_heard(node.0, from),
-            Contact::Addresses(bytes) => {
-                let places: Vec<(u16, SocketAddr)> =
-                    postcard::from_bytes(&bytes).unwrap_or_default();
-                for (id, address) in places.into_iter().filter(|(id, _)| *id > 0) {
-                    self.on_heard(id.into(), address);
-                }
-                return;
-            }
-            Contact::Retired => return node.coordinate(ClusterInput::Retired.into()),
-        };
-        if has_cluster && self.identity.history.is_none() {
-            // This empty node may have been given an address that a node of another cluster had before. Its own settings say which cluster
-            // it is meant for, so a listed node is only looked for at its listed address.
-            if self.entries.get(&id).is_some_and(|it| it.given.is_some()) {
-                return;
-            }
-            node.coordinate(ClusterInput::Called.into());
-        }
-        self.on_heard(id, from);
-    }
-
     /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the hint only redirects the link to a node
     /// that doesn't answer, and only for a while.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
@@ -639,14 +439,13 @@ impl PeerDirectory {
 }
 
 /// Sends the addresses of all reachable nodes to each node that answers but isn't in the ring.
-async fn introduce(node: &Node, links: &[LinkStatus]) {
-    let (members, up) = (node.runtime.members().await.unwrap_or_default(), || {
+async fn introduce(node: &NodeHandle, links: &[LinkStatus]) {
+    let (members, up) = (node.members().await.unwrap_or_default(), || {
         links.iter().filter(|it| it.is_up)
     });
     let places = up().filter_map(|it| Some((u16::try_from(it.node.0).ok()?, it.address)));
     let bytes = postcard::to_extend(&places.collect::<Vec<_>>(), Topic::Addresses.header());
     let bytes = Bytes::from(bytes.expect("serialization to a vector never fails"));
     let outside = up().filter(|it| !members.contains(&it.node));
-    node.runtime
-        .send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
+    node.send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
 }

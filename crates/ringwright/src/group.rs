@@ -4,9 +4,25 @@ use bytes::Bytes;
 use ringwright_node::group;
 #[doc(inline)]
 pub use ringwright_node::group::{Event, Process};
-use ringwright_runtime::{GroupSender, GroupSession, SendError, SessionEnded};
+use ringwright_runtime::{GroupSender, GroupSession, RequestError, SendError, SessionEnded};
+use ringwright_totem::{self as totem, Rejected};
 
-use crate::{ClusterError, Ended, Node};
+use crate::{Ended, Node};
+
+/// Why [`Node::join`] has failed. The node hasn't joined.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum JoinError {
+    /// The group's name has more than 127 bytes.
+    #[error("the group's name is longer than 127 bytes")]
+    NameTooLong,
+    /// The node has 4096 sessions and replicas already.
+    #[error("a node has at most 4096 sessions and replicas")]
+    TooManyGroups,
+    /// The node has ended.
+    #[error("{0}")]
+    Ended(Ended),
+}
 
 /// Why a [`Session`] can't send or receive.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -127,14 +143,19 @@ impl Node {
     /// Joins the process group with this name as a new member. If the future is dropped, the member leaves the group again.
     ///
     /// # Errors
-    /// [`Refusal::NameTooLong`](crate::Refusal::NameTooLong) for more than 127 bytes;
-    /// [`Refusal::TooManyGroups`](crate::Refusal::TooManyGroups); [`ClusterError::Ended`] if the node has ended.
-    pub async fn join(&self, group: &str) -> Result<Session, ClusterError> {
+    /// If the name is too long, the node has too many sessions, or the node has ended.
+    pub async fn join(&self, group: &str) -> Result<Session, JoinError> {
         let inner = self
             .runtime
             .join(group)
             .await
-            .map_err(ClusterError::of_node)?;
+            .map_err(|error| match error {
+                RequestError::GroupName => JoinError::NameTooLong,
+                RequestError::Rejected(Rejected::Join(totem::group::JoinError::TooMany)) => {
+                    JoinError::TooManyGroups
+                }
+                other => JoinError::Ended(Ended::of_request(other)),
+            })?;
         let sender = Sender {
             inner: inner.sender().clone(),
             _node: self.clone(),

@@ -4,7 +4,7 @@
 //! ```no_run
 //! # #[derive(Default, serde::Serialize, serde::Deserialize)]
 //! # struct Locks;
-//! # impl ringwright::State for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
+//! # impl ringwright::replication::State for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
 //! # use ringwright::Node;
 //! # async fn run(secret: &[u8], directory: &str, command: ()) -> Result<(), Box<dyn std::error::Error>> {
 //! let node = Node::builder(1)
@@ -71,26 +71,15 @@
 #![warn(clippy::missing_errors_doc)]
 
 mod address;
-#[cfg(feature = "admin")]
-#[path = "replication/admin.rs"]
-mod admin;
 mod builder;
-#[path = "replication/cluster/mod.rs"]
-mod cluster;
-#[path = "replication/coordination.rs"]
-mod coordination;
 #[cfg(feature = "corosync-conf")]
 pub mod corosync;
 mod directory;
 mod error;
 pub mod group;
-#[path = "replication/health.rs"]
-mod health;
-#[path = "replication/heartbeat.rs"]
-mod heartbeat;
 mod node;
-#[path = "replication/replica/mod.rs"]
-pub mod replica;
+#[cfg(feature = "replication")]
+pub mod replication;
 #[cfg(feature = "resources")]
 pub mod resource;
 mod secret;
@@ -104,26 +93,13 @@ pub mod watch {
 
 pub use address::Address;
 pub use builder::{BuildError, Builder};
-pub use cluster::{
-    Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Members, Owner, Recovered,
-};
-use cluster::{Handle as ClusterHandle, PublishedChannels, Publisher};
-use coordination::Request as CoordinationRequest;
-pub use error::{Effect, Ended, Refusal};
-pub use health::ReadinessError;
+pub use error::Ended;
 pub use node::Node;
-use replica::{Progress as StateProgress, Replicas};
-pub use replica::{Replica, State};
-#[cfg(feature = "resources")]
-use resource::{
-    Declared as DeclaredResources, Handle as ResourceHandle, Prepared as PreparedResources,
-};
-pub use secret::key_file;
-
 #[doc(inline)]
-pub use ringwright_node::Quorum;
+pub use ringwright_node::{Members, Quorum};
 #[doc(inline)]
 pub use ringwright_totem::ring::FailureDetection;
+pub use secret::key_file;
 
 /// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
 ///
@@ -144,7 +120,7 @@ pub fn spawn<T: Send + 'static>(
 
 /// What ringwright's own tests and simulations need. Any release may change it.
 #[doc(hidden)]
-pub mod internal {
+pub mod unstable {
     /// Returns the program's handle for an event loop that has just started, with any transport and store.
     pub fn adopt(runtime: ringwright_runtime::NodeHandle) -> crate::Node {
         crate::Node::new(runtime)
@@ -156,22 +132,11 @@ pub mod internal {
     ///
     /// # Errors
     /// If the node has ended, or its directory can't be used.
-    pub async fn adopt_with_cluster(
+    #[cfg(feature = "replication")]
+    pub async fn adopt_with_replication(
         runtime: ringwright_runtime::NodeHandle,
-    ) -> Result<crate::Node, Box<dyn std::error::Error + Send + Sync>> {
-        let (listed, mut node) = (runtime.nodelist().await?, adopt(runtime));
-        let voters = listed.iter().map(|id| (*id, String::new())).collect();
-        let directory = node.runtime.directory().map(Into::into);
-        let prepared = crate::cluster::prepare(voters, directory).await?;
-        let profile = ringwright_replica::cluster::Profile {
-            listed,
-            founds_by_itself: true,
-            ..Default::default()
-        };
-        let timeout = crate::heartbeat::HANG_TIMEOUT;
-        crate::cluster::start(&mut node, prepared, profile, timeout, None);
-        node.heartbeat.start(node.coordination.clone(), timeout);
-        Ok(node)
+    ) -> Result<crate::replication::ReplicatedNode, Box<dyn std::error::Error + Send + Sync>> {
+        crate::replication::adopt(adopt(runtime)).await
     }
 
     /// Returns the handle to a node's event loop.
@@ -186,12 +151,12 @@ pub mod internal {
 struct Readme;
 
 /// The example of the project's README is a test.
-#[cfg(doctest)]
+#[cfg(all(doctest, feature = "admin", feature = "resources"))]
 #[doc = include_str!("../../../README.md")]
 struct ProjectReadme;
 
 /// The examples of the book are tests.
-#[cfg(doctest)]
+#[cfg(all(doctest, feature = "admin", feature = "resources"))]
 #[doc = include_str!("../../../docs/embedding/cluster.md")]
 #[doc = include_str!("../../../docs/embedding/resources.md")]
 #[doc = include_str!("../../../docs/embedding/replicas.md")]

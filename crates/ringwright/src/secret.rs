@@ -10,12 +10,15 @@ use ringwright_runtime::private_files::with_path;
 use ringwright_runtime::{host, platform};
 use zeroize::Zeroizing;
 
-use crate::error::Refusal;
-
 /// The shortest accepted secret, in bytes.
 const LEN_MIN: usize = 16;
 /// The length of a newly generated secret, in bytes.
 const LEN_NEW: usize = 32;
+
+/// A secret has only this many bytes.
+#[derive(Debug, thiserror::Error)]
+#[error("the key has {0} bytes, and needs at least {LEN_MIN}")]
+pub(crate) struct KeyTooShort(pub(crate) usize);
 
 /// A cluster's secret. It is erased from memory when dropped, and never printed.
 #[derive(Clone)]
@@ -33,9 +36,9 @@ impl Secret {
     }
 
     /// Derives the links' credentials from the secret and the cluster's name.
-    pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, Refusal> {
+    pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, KeyTooShort> {
         if self.0.len() < LEN_MIN {
-            return Err(Refusal::KeyTooShort(self.0.len()));
+            return Err(KeyTooShort(self.0.len()));
         }
         let key = Key::derive(&self.0, name.as_bytes());
         Ok(Credentials {

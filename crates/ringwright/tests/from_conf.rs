@@ -224,11 +224,9 @@ async fn a_peer_takes_a_new_node_from_a_changed_file() {
         conf(1, 1).await.start().unwrap(),
         conf(2, 2).await.start().unwrap(),
     );
-    let mut members = first.node().watch_members().await.unwrap();
+    let mut members = first.node().watch_members();
     first.reconfigure(conf(2, 2).await).await.unwrap_err();
     first.reconfigure(conf(1, 2).await).await.unwrap();
-    let refused = first.node().lead("indexer").await.unwrap_err();
-    assert_eq!(refused, ringwright::Refusal::FromConf.into());
     let joined = members.wait_for(|it| it.is_quorate && it.present.len() == 2);
     tokio::time::timeout(TIME_LIMIT, joined)
         .await

@@ -6,8 +6,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 #[cfg(unix)]
-use ringwright::replica::NotReady;
-use ringwright::{Builder, Node, ReadinessError, State};
+use ringwright::replication::NotReady;
+use ringwright::replication::{ReadinessError, Replicated, ReplicatedNode, State};
+use ringwright::{Builder, Node};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -29,11 +30,12 @@ impl State for Slow {
 }
 
 /// Returns the builder of node 1, in a cluster whose other nodes never run.
-fn first_of(nodes: u16, directory: &Path) -> Builder {
+fn first_of(nodes: u16, directory: &Path) -> Builder<Replicated> {
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let others = (2..=nodes).map(|id| (id.into(), ([127, 0, 0, 1], id).into()));
     let peers = others.chain([(1, socket.local_addr().unwrap())]);
     Node::builder(1)
+        .replication()
         .key([7; 32])
         .peers(peers)
         .socket(socket)
@@ -124,7 +126,7 @@ async fn a_node_with_only_the_clusters_state_refuses_to_recover() {
         .await
         .unwrap();
     let replica = node.replica("slow", Slow).await.unwrap();
-    let reason = Some(ringwright::replica::UnavailabilityReason::NoLogs);
+    let reason = Some(ringwright::replication::UnavailabilityReason::NoLogs);
     until("no logs", async || {
         replica.status().await.unwrap().unavailability == reason
     })
@@ -143,7 +145,7 @@ async fn assert_refuses_to_recover(path: &Path) {
     assert!(answer.contains("no present node has the data"), "{answer}");
 }
 
-async fn serve_metrics(listener: TcpListener, node: Node) {
+async fn serve_metrics(listener: TcpListener, node: ReplicatedNode) {
     while let Ok((mut stream, _)) = listener.accept().await {
         let mut request = BufReader::new(&mut stream).lines();
         while matches!(request.next_line().await, Ok(Some(line)) if !line.is_empty()) {}
@@ -165,7 +167,7 @@ struct Prometheus {
 
 impl Prometheus {
     /// Starts the server, and waits until it has seen the node ready without an alert.
-    async fn start(node: &Node, directory: &Path) -> Self {
+    async fn start(node: &ReplicatedNode, directory: &Path) -> Self {
         until("ready", async || node.readiness().await.is_ok()).await;
         let bind = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
         let listener = bind().await;

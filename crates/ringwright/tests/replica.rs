@@ -4,8 +4,8 @@ use std::path::Path;
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, OpenError};
-use ringwright::{Node, Replica, State};
+use ringwright::Node;
+use ringwright::replication::{ApplyError, OpenError, Replica, ReplicatedNode, State};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -39,14 +39,19 @@ impl State for Text {
     }
 }
 
-async fn start(me: u32, directory: &Path) -> (Node, Replica<List>) {
+async fn start(me: u32, directory: &Path) -> (ReplicatedNode, Replica<List>) {
     start_at(120, me, directory).await
 }
 
 /// Starts node `me` of three whose host numbers follow `base`.
-async fn start_at<S: State + Default>(base: u8, me: u32, directory: &Path) -> (Node, Replica<S>) {
+async fn start_at<S: State + Default>(
+    base: u8,
+    me: u32,
+    directory: &Path,
+) -> (ReplicatedNode, Replica<S>) {
     let address = |id: u8| localhost(768 + u16::from(base + id));
     let node = Node::builder(me)
+        .replication()
         .key([7; 32])
         .peers((1..=3).map(|id| (u32::from(id), address(id))))
         .token_timeout(Duration::from_secs(1))
@@ -130,6 +135,7 @@ async fn commands_fail_without_a_majority() {
     let address = |id: u8| localhost(768 + u16::from(130 + id));
     let peers = || (1..=3).map(|id| (u32::from(id), address(id)));
     let node = Node::builder(1)
+        .replication()
         .key([7; 32])
         .peers(peers())
         .start()
@@ -188,9 +194,12 @@ async fn a_replica_waits_for_the_last_writes_of_its_predecessor() {
 }
 
 /// Starts a cluster of one node, with the host number after `base`.
-async fn lone_node(base: u8, directory: &Path) -> Node {
+async fn lone_node(base: u8, directory: &Path) -> ReplicatedNode {
     let address = localhost(768 + u16::from(base + 1));
-    let builder = Node::builder(1).key([7; 32]).peers([(1, address)]);
+    let builder = Node::builder(1)
+        .replication()
+        .key([7; 32])
+        .peers([(1, address)]);
     builder
         .token_timeout(Duration::from_secs(1))
         .store(directory)
@@ -200,7 +209,7 @@ async fn lone_node(base: u8, directory: &Path) -> Node {
 }
 
 /// Declares the replica of a [`lone_node`].
-async fn alone<S: State>(node: &Node, state: S) -> Result<Replica<S>, OpenError> {
+async fn alone<S: State>(node: &ReplicatedNode, state: S) -> Result<Replica<S>, OpenError> {
     let replica = node.replica("alone", state);
     replica.timeout(Duration::from_secs(30)).await
 }
@@ -274,9 +283,9 @@ impl State for Blocking {
 }
 
 /// Starts one of two voters. Its program may hang for 2 s.
-async fn start_voter(me: u32) -> Node {
+async fn start_voter(me: u32) -> ReplicatedNode {
     let peers = (1..=2).map(|id| (u32::from(id), localhost(768 + 160 + id)));
-    let builder = Node::builder(me).key([7; 32]).peers(peers);
+    let builder = Node::builder(me).replication().key([7; 32]).peers(peers);
     let builder = builder.token_timeout(Duration::from_secs(1));
     builder
         .hang_timeout(Duration::from_secs(2))

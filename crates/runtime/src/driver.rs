@@ -30,6 +30,7 @@ use tracing::{debug, error, info, warn};
 use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::log::Log;
+use crate::news::Publisher;
 use crate::optional::{CoordinationRunner, HostEvent, Recorder, ResourceRunner};
 use crate::platform::Alarm;
 use crate::request::{Condition, Control, Inbox, SessionRequest};
@@ -118,6 +119,8 @@ pub(crate) struct Driver<T: Transport> {
     conditions: Vec<Condition>,
     /// Broadcasts the node's events to all readers.
     feed: Feed,
+    /// Shows the members and the placement to the handles.
+    news: Publisher,
     /// `None` for a node that runs no resources.
     resources: Option<Box<dyn ResourceRunner>>,
     /// Runs the program's own resources; `None` in the daemon.

@@ -20,7 +20,7 @@ use crate::feed::{NodeEvent, Reader, Source};
 use crate::request::{Control, Outbox, SessionRequest};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
-use crate::{CoordinationRunner, Counters, Ended, Knet, LinkStatus, Statistics};
+use crate::{CoordinationRunner, Counters, Ended, Knet, LinkStatus, News, Statistics};
 
 /// Why a node refuses a request.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -62,6 +62,8 @@ pub struct NodeHandle {
     pub(crate) outbox: Outbox,
     /// Creates readers of the node's events.
     pub(crate) feed: Source,
+    /// The node's members and placement.
+    pub(crate) news: News,
     /// The directory for stored state, which is also the default directory for replicas.
     pub(crate) directory: Option<Arc<std::path::Path>>,
     /// Becomes `Some` when the node has ended.
@@ -76,6 +78,12 @@ impl NodeHandle {
     pub fn attach(&self, coordination: Box<dyn CoordinationRunner>) {
         let sent = self.outbox.control.try_send(Control::Attach(coordination));
         assert!(!matches!(sent, Err(mpsc::error::TrySendError::Full(_))));
+    }
+
+    /// Returns the channels with the node's members and placement.
+    #[must_use]
+    pub fn news(&self) -> &News {
+        &self.news
     }
 
     /// Returns the node's clock.

@@ -41,6 +41,7 @@ mod knet;
 pub mod linux;
 mod log;
 mod network;
+mod news;
 pub mod observer;
 mod optional;
 pub mod platform;
@@ -63,6 +64,7 @@ pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};
 pub use knet::{Knet, LinkSockets};
 pub use network::Network;
+pub use news::News;
 pub use optional::{CoordinationRunner, Program};
 pub use platform::Alarm;
 #[cfg(feature = "resources")]

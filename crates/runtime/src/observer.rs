@@ -3,7 +3,6 @@
 //! A simulation runs all its hosts on one thread, so the observer belongs to the thread. In production there is no observer.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::panic::{UnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -12,13 +11,8 @@ use std::time::Duration;
 pub enum Event<'a> {
     /// The program tries to start a node.
     NodeStarts,
-    /// The node sees other members, or has won or lost quorum.
-    Members {
-        /// The present nodes, with their data.
-        present: &'a BTreeMap<u32, Vec<u8>>,
-        /// True if they have quorum.
-        is_quorate: bool,
-    },
+    /// The node is in another ring, or has won or lost quorum.
+    Members(&'a ringwright_node::Members),
     /// The node has won or lost a leadership, an item of an assignment, or a resource.
     Ownership {
         /// The kind and the name of what is owned.

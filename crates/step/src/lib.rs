@@ -11,6 +11,7 @@
 pub mod check;
 mod cluster;
 pub mod convergence;
+#[cfg(feature = "replication")]
 pub mod coordination;
 mod device;
 mod digest;

@@ -10,6 +10,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let words: Vec<String> = std::env::args().collect();
     let peers = (1..).zip(words[3].split(','));
     let mut builder = Node::builder(words[1].parse()?)
+        .replication()
         .key([7; 32])
         .store(&words[2])
         .peers(peers);
@@ -17,7 +18,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         builder = builder.listen(address);
     }
     let node = builder.start().await?;
-    let mut members = node.watch_members().await?;
+    let mut members = node.watch_members();
     members
         .wait_for(|it| it.is_quorate && it.present.len() == 3)
         .await?;

@@ -200,12 +200,12 @@ impl Recorder {
                 self.fail(format!("{host} starts a node, so add it with `trial.host` instead of `sim.host` or `sim.client`"));
             }
             E::NodeStarts => _ = self.work.nodes.insert(host),
-            E::Members {
-                present,
-                is_quorate,
-            } => {
-                self.work.had_quorum |= is_quorate;
-                let event = Event::Members(present.keys().copied().collect(), is_quorate);
+            E::Members(members) => {
+                self.work.had_quorum |= members.is_quorate;
+                let event = Event::Members(
+                    members.present.iter().copied().collect(),
+                    members.is_quorate,
+                );
                 if self.members.insert(host.clone(), event.clone()).as_ref() != Some(&event) {
                     self.push(host, event);
                 }

@@ -15,7 +15,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use ringwright::Node;
+use ringwright::replication::ReplicatedNode;
 use ringwright_map::VecMap;
 use ringwright_runtime::NodeEvent;
 use ringwright_step::Rng;
@@ -34,10 +34,10 @@ use ringwright_totem::{Event, GroupName, Instant, NodeId, group};
 use ringwright_turmoil::Disk;
 use ringwright_turmoil::internal::System;
 use tokio::sync::{mpsc as orders, watch};
+use turmoil::{Builder, Sim};
 
 use report::HostReport;
 use software::{Application, Request, Slot};
-use turmoil::{Builder, Sim};
 
 /// The virtual time by which each step advances.
 const TICK: Duration = Duration::from_millis(1);
@@ -369,7 +369,7 @@ impl Turmoil {
     /// A node can [lead](Node::lead), unless the settings give it a resource manager with a kernel.
     pub fn with_application<A: Future<Output = ()> + Send + 'static>(
         settings: &Settings,
-        application: impl Fn(NodeId, Node) -> A + Send + Sync + 'static,
+        application: impl Fn(NodeId, ReplicatedNode) -> A + Send + Sync + 'static,
     ) -> Self {
         let mut world = Self::new(settings);
         world.application = Some(Arc::new(move |node, handle| {

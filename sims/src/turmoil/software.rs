@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
+use ringwright::replication::ReplicatedNode;
 use ringwright_map::VecMap;
 use ringwright_node::unstable::knet::{Credentials, Key, Suite};
 use ringwright_node::unstable::manager::{Change, Settings};
@@ -31,7 +32,7 @@ const STATE_DIRECTORY: &str = "/var/lib/corosync";
 
 /// The application that runs next to every node.
 pub(super) type Application =
-    Arc<dyn Fn(NodeId, ringwright::Node) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
+    Arc<dyn Fn(NodeId, ReplicatedNode) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// A request from the engine to the client on a host.
 pub(super) enum Request {
@@ -90,7 +91,7 @@ pub(super) async fn run(slot: Slot) -> ::turmoil::Result {
         let (me, runtime) = (reporter.incarnation.node, node.clone());
         tokio::spawn(in_process(async move {
             // A node that ends at once, or can't use its disk, runs no application.
-            if let Ok(node) = ringwright::internal::adopt_with_cluster(runtime).await {
+            if let Ok(node) = ringwright::unstable::adopt_with_replication(runtime).await {
                 application(me, node).await;
             }
         }));

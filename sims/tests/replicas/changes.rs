@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright::replica::{Changes, ChangesError};
+use ringwright::replication::{Changes, ChangesError, ReplicatedNode};
 
 use super::{Lab, List};
 
@@ -70,7 +70,7 @@ fn a_reader_gets_the_last_changes_of_an_ended_replica_and_then_its_end() {
     let [list] = lab.lists();
     lab.add(&list, "a").unwrap();
     let mut changes = list.1.changes(0);
-    let read = async move |node: ringwright::Node| {
+    let read = async move |node: ReplicatedNode| {
         node.leave().await;
         (
             changes.next().await.map(|it| it.reply),

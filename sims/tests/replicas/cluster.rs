@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ringwright::replica::ApplyError;
-use ringwright::{
-    Assignment, BuildError, Builder, ClusterError, Leadership, Members, Node, Refusal,
+use ringwright::replication::{
+    ApplyError, Assignment, ClusterError, Leadership, Peers, Refusal, Replicated,
 };
+use ringwright::{BuildError, Builder, Node};
 
 use super::{Lab, List, builder, name};
 
@@ -14,10 +14,12 @@ impl Lab {
         self.on(id, async |node| node.lead("indexer").await.unwrap())
     }
 
-    pub(super) fn members(&mut self, id: u32) -> Members {
-        self.on(id, async |node| {
-            node.watch_members().await.unwrap().borrow().clone()
-        })
+    pub(super) fn members(&mut self, id: u32) -> Peers {
+        self.on(id, async |node| node.watch_peers().borrow().clone())
+    }
+
+    pub(super) fn is_quorate(&mut self, id: u32) -> bool {
+        self.on(id, async |node| node.watch_members().borrow().is_quorate)
     }
 
     pub(super) fn until(&mut self, mut holds: impl FnMut(&mut Self) -> bool) {
@@ -33,7 +35,10 @@ impl Lab {
 
     pub(super) fn until_quorate(&mut self, id: u32, present: usize) {
         self.until(|lab| {
-            Some(lab.members(id)).is_some_and(|it| it.is_quorate && it.present.len() == present)
+            lab.on(id, async move |node| {
+                node.watch_members().borrow().is_quorate
+                    && node.watch_peers().borrow().present.len() == present
+            })
         });
     }
 
@@ -53,7 +58,7 @@ impl Lab {
 #[test]
 fn what_cannot_work_is_refused() {
     let mut lab = Lab::new(1, 1);
-    let other = || Node::builder(1).peers([(1, "n1:7400")]);
+    let other = || Node::builder(1).replication().peers([(1, "n1:7400")]);
     for (builder, error) in [
         (other(), "has no key"),
         (other().key("short"), "at least 16"),
@@ -159,7 +164,7 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     });
     lab.pass(Duration::from_secs(3));
     assert!(!lab.leads(1, &candidacies[0]) && !lab.leads(2, &candidacies[1]));
-    assert!(!lab.members(1).is_quorate);
+    assert!(!lab.is_quorate(1));
     lab.on(1, async |node| node.recover([1, 2]).await.unwrap());
     lab.until(|lab| lab.leads(1, &candidacies[0]) || lab.leads(2, &candidacies[1]));
 }
@@ -178,7 +183,7 @@ fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
     lab.builders.borrow_mut().insert(1, moved);
     lab.reboot(1);
     let first = lab.open(1, List::default());
-    lab.until(|lab| lab.read(&first).is_ok() && lab.members(4).peers[&1] == "n1:7400");
+    lab.until(|lab| lab.read(&first).is_ok() && lab.members(4).addresses[&1] == "n1:7400");
     lab.sim.crash("n2");
     assert_eq!(lab.add(&first, "b"), Ok(2));
 }
@@ -242,7 +247,7 @@ fn the_key_changes_while_commands_go_on() {
         lab.reboot(3);
         lab.pass(Duration::from_secs(3));
         lab.add(&lists[0], "c").unwrap();
-        lab.members(3).is_quorate
+        lab.is_quorate(3)
     };
     assert!(restart(
         &mut lab,
@@ -256,7 +261,7 @@ fn the_key_changes_while_commands_go_on() {
 fn a_key_is_tried_on_some_nodes_and_rolled_back() {
     let mut lab = Lab::new(3, 1);
     lab.until_quorate(1, 3);
-    let mut restart = |id, builder: Builder| {
+    let mut restart = |id, builder: Builder<Replicated>| {
         lab.sim.crash(name(id));
         lab.pass(Duration::from_secs(1));
         lab.builders.borrow_mut().insert(id, builder);

@@ -3,8 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, NotReady, WithStorage};
-use ringwright::{ReadinessError, Refusal, State};
+use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, State, WithStorage};
 use serde::{Deserialize, Serialize};
 
 use super::own_store::{Database, text};

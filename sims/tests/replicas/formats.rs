@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ringwright::replica::{OpenError, RequestId};
+use ringwright::replication::{OpenError, RequestId};
 use ringwright_node::unstable::coordination::replica::format::FORMAT;
 use ringwright_runtime::host::Disk as _;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};

@@ -3,9 +3,9 @@
 use std::io;
 use std::time::Duration;
 
+use ringwright::Node;
 use ringwright::group::Event;
-use ringwright::replica::ApplyError;
-use ringwright::{Effect, Node};
+use ringwright::replication::{ApplyError, Effect, ReplicatedNode};
 use tokio::time::timeout;
 
 use super::{Lab, List, name};
@@ -80,10 +80,10 @@ fn with_full_disks_the_error_names_the_disks() {
 #[test]
 fn a_session_sees_a_node_without_a_directory_leave_and_join() {
     let peers = || (1..=3).map(|id| (id, name(id)));
-    let nodes = (1..=3).map(|me| Node::builder(me).key([7; 32]).peers(peers()));
+    let nodes = (1..=3).map(|me| Node::builder(me).replication().key([7; 32]).peers(peers()));
     let mut lab = Lab::with(nodes, 1);
     lab.until_quorate(3, 3);
-    let join = async |node: Node| node.join("chat").await.unwrap();
+    let join = async |node: ReplicatedNode| node.join("chat").await.unwrap();
     let old = lab.on(1, join);
     lab.pass(Duration::from_secs(1));
     let mut session = lab.on(3, join);

@@ -5,8 +5,7 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, NotReady};
-use ringwright::{ReadinessError, Refusal, State};
+use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, State};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -394,6 +393,9 @@ fn the_longest_command_is_committed_and_a_longer_command_is_refused() {
         .lab
         .add(&cluster.replicas[1], &"x".repeat(longest + 1))
         .unwrap_err();
-    assert!(matches!(error, ApplyError::Refused(_)) && error.effect() == ringwright::Effect::None);
+    assert!(
+        matches!(error, ApplyError::Refused(_))
+            && error.effect() == ringwright::replication::Effect::None
+    );
     cluster.write(2, 1, longest);
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, UnavailabilityReason};
-use ringwright::{BuildError, ClusterError, Ended, Node, Refusal};
+use ringwright::replication::{ApplyError, ClusterError, Refusal, UnavailabilityReason};
+use ringwright::{BuildError, Ended, Node};
 
 use super::{Lab, List, builder, name};
 
@@ -183,7 +183,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
         lab.wipe(id);
     }
     lab.pass(SECOND * 40);
-    assert!((1..=5).all(|id| !lab.members(id).is_quorate));
+    assert!((1..=5).all(|id| !lab.is_quorate(id)));
     lab.on(4, async |node| node.recover(1..=5).await.unwrap());
     lab.until_quorate(1, 5);
 }
@@ -193,6 +193,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
 fn a_neighbour_with_the_same_key_is_ignored() {
     let start = |me, hosts: [&str; 3]| {
         Node::builder(me)
+            .replication()
             .key([7; 32])
             .peers((1..).zip(hosts))
             .store("/data")

@@ -25,11 +25,13 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Machine, OpenError, Replication, RequestId, Status};
-use ringwright::{Builder, ClusterError, Node, ReadinessError, Recovered, Replica, State};
+use ringwright::replication::{
+    ApplyError, ClusterError, Machine, OpenError, ReadinessError, Recovered, Replica, Replicated,
+    ReplicatedNode, Replication, RequestId, State, Status,
+};
+use ringwright::{Builder, Node};
 use ringwright_runtime::host::Disk;
-use ringwright_turmoil::Files;
-use ringwright_turmoil::SimHosts;
+use ringwright_turmoil::{Files, SimHosts};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
@@ -53,7 +55,7 @@ impl State for List {
 type Task = std::pin::Pin<Box<dyn Future<Output = ()>>>;
 
 /// The queue of tasks that the test has given to one host. Each task gets the host's node.
-type Work = Rc<RefCell<Vec<Box<dyn FnOnce(Node) -> Task>>>>;
+type Work = Rc<RefCell<Vec<Box<dyn FnOnce(ReplicatedNode) -> Task>>>>;
 
 /// Hosts that each run a node, on which a test opens and calls replicas.
 struct Lab {
@@ -64,11 +66,16 @@ struct Lab {
     /// The task queue of each host, by its number.
     work: BTreeMap<u32, Work>,
     /// How each host builds its node at its next boot.
-    builders: Rc<RefCell<BTreeMap<u32, Builder>>>,
+    builders: Rc<RefCell<BTreeMap<u32, Builder<Replicated>>>>,
 }
 
 /// Returns the builder of a node that is started with the peers 1 to `count`.
-fn builder(me: u32, count: u32) -> Builder {
+fn builder(me: u32, count: u32) -> Builder<Replicated> {
+    plain_builder(me, count).replication()
+}
+
+/// Like [`builder`], without replication.
+fn plain_builder(me: u32, count: u32) -> Builder {
     let peers = (1..=count).map(|id| (id, name(id)));
     Node::builder(me).key([7; 32]).peers(peers).store("/data")
 }
@@ -89,7 +96,7 @@ impl Lab {
         lab
     }
 
-    fn with(nodes: impl IntoIterator<Item = Builder>, seed: u64) -> Self {
+    fn with(nodes: impl IntoIterator<Item = Builder<Replicated>>, seed: u64) -> Self {
         let builders = Rc::new(RefCell::new((1..).zip(nodes).collect::<BTreeMap<u32, _>>()));
         let mut builder = turmoil::Builder::new();
         builder
@@ -131,7 +138,7 @@ impl Lab {
     fn begin<T: 'static>(
         &self,
         id: u32,
-        task: impl AsyncFnOnce(Node) -> T + 'static,
+        task: impl AsyncFnOnce(ReplicatedNode) -> T + 'static,
     ) -> oneshot::Receiver<T> {
         let (done, result) = oneshot::channel();
         let task = |node| Box::pin(async { drop(done.send(task(node).await)) }) as Task;
@@ -150,7 +157,11 @@ impl Lab {
     }
 
     /// Runs a task on a host to its end.
-    fn on<T: 'static>(&mut self, id: u32, task: impl AsyncFnOnce(Node) -> T + 'static) -> T {
+    fn on<T: 'static>(
+        &mut self,
+        id: u32,
+        task: impl AsyncFnOnce(ReplicatedNode) -> T + 'static,
+    ) -> T {
         let result = self.begin(id, task);
         self.finish(result)
     }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replica::ApplyError;
+use ringwright::replication::{ApplyError, ClusterError, Refusal, Replicated};
 use ringwright::resource::{Agent, Constraint, Guard, INFINITY, Resource, Result};
-use ringwright::{Builder, ClusterError, Quorum, Refusal};
+use ringwright::{BuildError, Builder, Quorum};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
 
-use super::{Lab, builder, name};
+use super::{Lab, name, plain_builder};
 
 /// What the agents of all hosts have done, and how they misbehave.
 #[derive(Default)]
@@ -102,13 +102,13 @@ impl World {
         }
     }
 
-    fn add(
+    fn add<K>(
         &self,
-        builder: Builder,
+        builder: Builder<K>,
         me: u32,
         name: &'static str,
         kind: fn(&str) -> Resource,
-    ) -> Builder {
+    ) -> Builder<K> {
         builder.resource(
             kind(name),
             Worker {
@@ -121,9 +121,14 @@ impl World {
     }
 
     /// Returns a node on which `worker` follows `ip`, which prefers node 2.
-    fn node(&self, me: u32, count: u32) -> Builder {
+    fn node(&self, me: u32, count: u32) -> Builder<Replicated> {
+        self.plain_node(me, count).replication()
+    }
+
+    /// Like [`World::node`], without replication.
+    fn plain_node(&self, me: u32, count: u32) -> Builder {
         self.add(
-            self.add(builder(me, count), me, "ip", Resource::leased),
+            self.add(plain_builder(me, count), me, "ip", Resource::leased),
             me,
             "worker",
             Resource::leased,
@@ -133,13 +138,13 @@ impl World {
         .constraint(Constraint::order("ip", "worker"))
     }
 
-    fn with_fencing(&self, builder: Builder) -> Builder {
+    fn with_fencing(&self, builder: Builder<Replicated>) -> Builder<Replicated> {
         let world = self.clone();
         builder.fencing(move |node| world.clone().call(format!("fence {node}")))
     }
 
     /// Starts a cluster, and waits until it has settled with the worker on node 2.
-    fn settle(&self, count: u32, node: impl Fn(u32) -> Builder) -> Lab {
+    fn settle(&self, count: u32, node: impl Fn(u32) -> Builder<Replicated>) -> Lab {
         let mut lab = Lab::with((1..=count).map(node), 1);
         self.until(&mut lab, "start worker 2");
         lab.pass(Duration::from_secs(15));
@@ -179,7 +184,7 @@ impl World {
 
 fn why(lab: &mut Lab, id: u32, resource: &'static str) -> String {
     lab.on(id, async move |node| {
-        node.why(resource).await.unwrap().to_string()
+        node.why(resource).await.unwrap().unwrap().to_string()
     })
 }
 
@@ -196,9 +201,7 @@ fn resources_move_in_order_for_standby_and_leaving_and_say_why() {
     world.until(&mut lab, "start worker 1");
     lab.pass(Duration::from_secs(1));
     assert_eq!(world.take_calls(), "start ip 1, start worker 1");
-    let placement = lab.on(3, async |node| {
-        node.watch_placement().unwrap().borrow().clone()
-    });
+    let placement = lab.on(3, async |node| node.watch_placement().borrow().clone());
     assert_eq!(
         (placement.node_of("worker"), placement.standby),
         (Some(1), [2].into())
@@ -333,9 +336,7 @@ fn only_the_tie_breaker_goes_on_alone_and_replicas_still_need_a_majority() {
         Err(ApplyError::Unavailable(_))
     ));
     assert_eq!(
-        [1, 2]
-            .map(|id| lab.members(id))
-            .map(|it| (it.is_quorate, it.has_majority)),
+        [1, 2].map(|id| (lab.is_quorate(id), lab.members(id).has_majority)),
         [(true, false), (false, false)]
     );
     world.take_calls();
@@ -359,7 +360,7 @@ fn two_accepted_holders_become_one_again_and_a_lone_start_waits_for_all() {
     lab.reboot(1);
     lab.pass(Duration::from_secs(30));
     assert_eq!(
-        (world.take_calls().as_str(), lab.members(1).is_quorate),
+        (world.take_calls().as_str(), lab.is_quorate(1)),
         ("", false)
     );
     lab.builders
@@ -421,6 +422,17 @@ fn a_damaged_ring_sequence_is_refused_before_it_reaches_a_token() {
 
 #[test]
 fn no_faults_give_a_resource_two_holders_or_none_for_good() {
+    search_for_two_holders_or_none(async |builder| builder.start().await);
+}
+
+#[test]
+fn no_faults_give_a_resource_two_holders_or_none_beside_replication() {
+    search_for_two_holders_or_none(async |builder| builder.replication().start().await);
+}
+
+fn search_for_two_holders_or_none<N>(
+    start: impl AsyncFn(Builder) -> std::result::Result<N, BuildError> + Copy + Sync + 'static,
+) {
     Search::new(crate::seeds::selected(9)).run(|trial| {
         let (world, count) = (World::default(), 2 + u32::try_from(trial.seed() % 3)?);
         let quorum = if count == 3 {
@@ -432,11 +444,11 @@ fn no_faults_give_a_resource_two_holders_or_none_for_good() {
         for me in 1..=count {
             let world = world.clone();
             trial.host(&mut sim, &name(me), move || {
-                let builder = world.node(me, count).quorum(quorum);
+                let builder = world.plain_node(me, count).quorum(quorum);
                 async move {
                     // A full or failing disk refuses the start.
                     let _node = loop {
-                        match builder.clone().start().await {
+                        match start(builder.clone()).await {
                             Ok(node) => break node,
                             Err(_) => sleep(Duration::from_millis(500)).await,
                         }

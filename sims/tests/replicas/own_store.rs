@@ -4,7 +4,7 @@ use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Checkpoint, NotReady, Storage, WithStorage};
+use ringwright::replication::{ApplyError, Checkpoint, NotReady, Storage, WithStorage};
 
 use super::{HostReplica, Lab};
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright::replica::ApplyError;
+use ringwright::replication::ApplyError;
 
 use super::{Lab, List, name};
 
@@ -83,14 +83,17 @@ fn a_command_with_a_guard_and_an_id_obeys_both() {
             node.lead("writer").await.unwrap().won().await.unwrap()
         })
     };
-    let add =
-        |lab: &mut Lab, index: usize, guard: &ringwright::LeaseGuard, id, text: &'static str| {
-            let (super::HostReplica(host, list), guard) = (&lists[index], guard.clone());
-            let list = list.clone();
-            lab.begin(*host, async move |_| {
-                list.apply_once_as(&guard, id, text.into()).await
-            })
-        };
+    let add = |lab: &mut Lab,
+               index: usize,
+               guard: &ringwright::replication::LeaseGuard,
+               id,
+               text: &'static str| {
+        let (super::HostReplica(host, list), guard) = (&lists[index], guard.clone());
+        let list = list.clone();
+        lab.begin(*host, async move |_| {
+            list.apply_once_as(&guard, id, text.into()).await
+        })
+    };
     let first = win(&mut lab, 1);
     let call = add(&mut lab, 0, &first, early, "a");
     assert_eq!(lab.finish(call), Ok(1));

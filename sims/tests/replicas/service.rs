@@ -5,8 +5,11 @@ use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Earlier, LogCondition, OpenError, UnavailabilityReason};
-use ringwright::{ClusterError, Ended, FailureDetection, Node, Refusal, State};
+use ringwright::replication::{
+    ApplyError, ClusterError, Earlier, LogCondition, OpenError, Refusal, ReplicatedNode, State,
+    UnavailabilityReason,
+};
+use ringwright::{Ended, FailureDetection};
 use serde::{Deserialize, Serialize};
 
 use super::{Lab, List, builder, name};
@@ -338,7 +341,7 @@ fn a_recovery_soon_after_the_loss_covers_all_replicas() {
         let mut lab = Lab::new(3, 1);
         let [busy, ..] = &lab.lists::<3>();
         for id in 1..=3 {
-            let declare = async |node: Node| node.replica("idle", List::default()).await;
+            let declare = async |node: ReplicatedNode| node.replica("idle", List::default()).await;
             lab.on(id, declare).unwrap();
         }
         lab.until(|lab| lab.readiness(1).is_ok());

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::{Replication, Waiting};
+use ringwright::replication::{Replication, Waiting};
 use tokio::time::{Instant, sleep};
 
 use super::{HostReplica, Lab, List, name};

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use ringwright::Builder;
-use ringwright::replica::{ApplyError, UnavailabilityReason};
+use ringwright::replication::{ApplyError, Replicated, UnavailabilityReason};
 use ringwright_node::unstable::coordination::replica::format::backup::Manifest;
 use ringwright_runtime::host::Disk;
 
 use super::{HostReplica, Lab, List, builder, name};
 
 /// Returns the settings of a pod. All pods have the first three in their lists, and themselves.
-fn pod(me: u32) -> Builder {
+fn pod(me: u32) -> Builder<Replicated> {
     let peers = (1..=3).chain((me > 3).then_some(me));
     builder(me, 3)
         .peers(peers.map(|id| (id, name(id))))

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright::State;
+use ringwright::replication::State;
 use serde::{Deserialize, Serialize};
 
 use super::{HostReplica, Lab, name};

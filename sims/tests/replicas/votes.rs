@@ -3,8 +3,10 @@
 
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, OpenError, UnavailabilityReason};
-use ringwright::{ClusterError, Node, ReadinessError, Refusal};
+use ringwright::replication::{
+    ApplyError, ClusterError, OpenError, ReadinessError, Refusal, ReplicatedNode,
+    UnavailabilityReason,
+};
 use ringwright_runtime::host::Disk;
 
 use super::{Lab, List, builder};
@@ -34,7 +36,7 @@ fn a_replica_runs_without_a_handle_and_is_declared_once() {
 
 /// Declares a second replica, which every release has.
 fn declare_other(lab: &mut Lab, id: u32) {
-    let declare = async |node: Node| node.replica("other", List::default()).await;
+    let declare = async |node: ReplicatedNode| node.replica("other", List::default()).await;
     lab.on(id, declare).unwrap();
 }
 
@@ -146,7 +148,11 @@ fn a_late_change_of_the_peers_undoes_no_later_decision() {
         lab.set_cut(3, &[1, 2], false);
         lab.until_quorate(3, 3);
         lab.pass(SECOND);
-        assert_eq!(lab.members(1).peers.contains_key(&4), !adds, "{millis} ms");
+        assert_eq!(
+            lab.members(1).addresses.contains_key(&4),
+            !adds,
+            "{millis} ms"
+        );
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
-use ringwright::{LeaseGuard, Node, Replica, State};
+use ringwright::replication::{LeaseGuard, Replica, ReplicatedNode, State};
 use ringwright_turmoil::{Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -212,7 +212,7 @@ async fn handle(ledger: Replica<Ledger>, request: Vec<u64>, bug: Bug) -> Option<
     }
 }
 
-async fn serve(node: &Node, bug: Bug) -> turmoil::Result {
+async fn serve(node: &ReplicatedNode, bug: Bug) -> turmoil::Result {
     let ledger = node.replica("ledger", Ledger::default()).await?;
     let (leadership, mut shards) = (
         node.lead("reports").await?,

@@ -105,7 +105,7 @@ fn turmoils_partitions_and_a_pause_reach_the_ring() {
             async move {
                 let node = start(me).await?;
                 loop {
-                    let count = node.watch_members().await?.borrow().present.len();
+                    let count = node.watch_peers().borrow().present.len();
                     if me == 1 {
                         *members.borrow_mut() = count;
                     }

@@ -9,7 +9,8 @@ mod verdicts;
 use std::future::pending;
 use std::time::Duration;
 
-use ringwright::{Node, State};
+use ringwright::Node;
+use ringwright::replication::{ReplicatedNode, State};
 use ringwright_turmoil::Trial;
 use serde::{Deserialize, Serialize};
 
@@ -32,9 +33,10 @@ fn now() -> Duration {
     turmoil::sim_elapsed().unwrap()
 }
 
-async fn start(me: u32) -> turmoil::Result<Node> {
+async fn start(me: u32) -> turmoil::Result<ReplicatedNode> {
     let peers = (1..=3).map(|id| (id, format!("n{id}")));
     Ok(Node::builder(me)
+        .replication()
         .key([7; 32])
         .peers(peers)
         .store("/data")

@@ -6,7 +6,8 @@ use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ringwright::{Node, State};
+use ringwright::Node;
+use ringwright::replication::State;
 use ringwright_turmoil::{FaultKind as K, Search, SimHosts};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -141,6 +142,7 @@ fn a_search_fails_if_its_cluster_never_serves_or_a_condition_is_never_reached() 
         three(trial, async |me| {
             let peers = (1..=3).map(|id| (id, format!("n{id}")));
             let _node = Node::builder(me)
+                .replication()
                 .peers(peers)
                 .key([u8::try_from(me)?; 32])
                 .start()
@@ -160,7 +162,7 @@ fn tasks_on_one_guard_or_on_the_members_wake_in_the_same_order_each_time() {
     let summary = without_faults().must_reach("woken").try_run(|trial| {
         three(trial, async |me| {
             let node = start(me).await?;
-            let members = node.watch_members().await?;
+            let members = node.watch_peers();
             for (task, mut members) in vec![members; 8].into_iter().enumerate() {
                 tokio::spawn(async move {
                     while members.changed().await.is_ok() {

@@ -106,7 +106,7 @@ async fn a_replay_reaches_the_recorded_state() {
 #[derive(Default, serde::Serialize, serde::Deserialize)]
 struct Total(usize);
 
-impl ringwright::State for Total {
+impl ringwright::replication::State for Total {
     type Command = String;
     type Reply = usize;
 
@@ -124,7 +124,7 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
         let journal = Journal::create(&path, JOURNAL_SIZE_MIN).unwrap();
         let (mut nodes, mut replicas) = (Vec::new(), Vec::new());
         for (me, journal) in [(1, Some(journal)), (2, None), (3, None)] {
-            let node = ringwright::internal::adopt_with_cluster(start(test, me, journal));
+            let node = ringwright::unstable::adopt_with_replication(start(test, me, journal));
             nodes.push(node.await.unwrap());
         }
         for node in &nodes {

@@ -92,17 +92,17 @@ impl Node {
 
     fn on_event(&mut self, event: &totem::Event) {
         match event {
+            totem::Event::Regular(ring) => self.ring.clone_from(&ring.members),
             totem::Event::Quorum {
                 quorate, members, ..
-            } => {
-                let members = Members {
-                    present: members.iter().map(|id| id.0).collect(),
-                    is_quorate: *quorate,
-                };
-                if members != self.members {
-                    self.members = members.clone();
-                    self.report(Event::Members(members));
-                }
+            } => self.report_members(members, *quorate),
+            // Without votequorum, no event about quorum follows a new ring.
+            totem::Event::Synchronised(_) if self.stack.config().quorum().is_none() => {
+                let has_no_provider = !self.stack.config().uses_registry_quorum();
+                self.report_members(
+                    &self.ring.clone(),
+                    has_no_provider || self.members.is_quorate,
+                );
             }
             totem::Event::Rekey { by, phase } if *by == self.stack.config().me() => {
                 if let Some(links) = &mut self.links {
@@ -110,6 +110,17 @@ impl Node {
                 }
             }
             _ => {}
+        }
+    }
+
+    fn report_members(&mut self, present: &[NodeId], is_quorate: bool) {
+        let members = Members {
+            present: present.iter().map(|id| id.0).collect(),
+            is_quorate,
+        };
+        if members != self.members {
+            self.members = members.clone();
+            self.report(Event::Members(members));
         }
     }
 

@@ -64,6 +64,8 @@ pub struct Node {
     shows_effects: bool,
     /// The requests that the stack has got since the caller last took them, if there is a journal.
     recorded: Option<Vec<(Instant, Request)>>,
+    /// The members of the last ring that was installed.
+    ring: Vec<ringwright_totem::NodeId>,
     /// The members, as last reported.
     members: Members,
     /// The time of the last input.

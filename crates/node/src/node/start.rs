@@ -90,6 +90,7 @@ impl Stack {
             has_pings: true,
             shows_effects: true,
             recorded: None,
+            ring: Vec::new(),
             members: Members::default(),
             now: Instant::ZERO,
             has_timeout: false,

@@ -16,10 +16,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{Instrument, info};
 
-use crate::cluster::needed_disks;
-use crate::error::list;
-use crate::replica::{ApplyError, LogCondition, Remote, Status, log_path};
-use crate::{BuildError, Node, ReadinessError};
+use crate::BuildError;
+use crate::replication::cluster::needed_disks;
+use crate::replication::error::list;
+use crate::replication::replica::{ApplyError, Remote, Status, log_path};
+use crate::replication::{LogCondition, ReadinessError, ReplicatedNode};
 
 /// The most clients that are served at the same time. Further clients wait.
 const CLIENTS_MAX: usize = 16;
@@ -39,8 +40,8 @@ const LOCK_ATTEMPTS: u32 = 20;
 /// Starts a node with an admin socket at this path, if any. The socket is bound first, so that a wrong path starts no node.
 pub(crate) async fn with_socket(
     path: Option<PathBuf>,
-    launch: impl Future<Output = Result<Node, BuildError>>,
-) -> Result<Node, BuildError> {
+    launch: impl Future<Output = Result<ReplicatedNode, BuildError>>,
+) -> Result<ReplicatedNode, BuildError> {
     let socket = match path {
         Some(path) => AdminSocket::bind(&path)
             .await
@@ -99,7 +100,7 @@ impl AdminSocket {
     }
 
     /// Serves clients until the node's thread ends.
-    async fn serve(self, node: Weak<Node>) {
+    async fn serve(self, node: Weak<ReplicatedNode>) {
         let mut clients = JoinSet::new();
         loop {
             tokio::select! {
@@ -114,7 +115,7 @@ impl AdminSocket {
     }
 }
 
-async fn serve_client(mut client: Client, node: Weak<Node>) -> io::Result<()> {
+async fn serve_client(mut client: Client, node: Weak<ReplicatedNode>) -> io::Result<()> {
     let (request, node) = match (
         timeout(REQUEST_TIME, client.line(REQUEST_MAX)).await??,
         node.upgrade(),
@@ -185,7 +186,7 @@ async fn report(client: &mut Client, step: Step) {
 }
 
 /// Drains the node. Fails if the other healthy voters of some replica are no majority.
-async fn drain(node: &Node) -> Step {
+async fn drain(node: &ReplicatedNode) -> Step {
     node.drain().await.map_err(text)?;
     let me = node.me();
     let confirmed = node.confirm_majority_without(me, false).await;
@@ -196,7 +197,7 @@ async fn drain(node: &Node) -> Step {
 }
 
 /// Waits until a majority fails to answer, and returns the reason.
-async fn lost_majority(node: &Node) -> ApplyError {
+async fn lost_majority(node: &ReplicatedNode) -> ApplyError {
     let registry = node.all_replicas().swap_remove(0);
     loop {
         match registry.barrier().await {
@@ -210,7 +211,7 @@ async fn lost_majority(node: &Node) -> ApplyError {
 /// counts as a failure.
 async fn for_each_replica<F: Future<Output = Step>>(
     client: &mut Client,
-    node: &Node,
+    node: &ReplicatedNode,
     work: impl Fn(Remote) -> F,
 ) {
     let (declared, undeclared) = (node.replicas.all(), undeclared_replicas(node).await);
@@ -236,7 +237,7 @@ async fn for_each_replica<F: Future<Output = Step>>(
     }
 }
 
-async fn undeclared_replicas(node: &Node) -> Vec<String> {
+async fn undeclared_replicas(node: &ReplicatedNode) -> Vec<String> {
     let view = node.view().await.unwrap_or_default();
     let stored = view.registry.replicas().stored().map(|(name, _)| name);
     stored
@@ -327,7 +328,7 @@ async fn compare(replica: Remote) -> Step {
 }
 
 /// Lets the cluster go on with these nodes, and reports what that has cost.
-async fn recover(client: &mut Client, node: &Node, nodes: BTreeSet<u32>) {
+async fn recover(client: &mut Client, node: &ReplicatedNode, nodes: BTreeSet<u32>) {
     let recovered = match node.recover(nodes.clone()).await {
         Ok(recovered) => recovered,
         Err(error) => return report(client, Err(text(error))).await,
@@ -347,7 +348,7 @@ async fn recover(client: &mut Client, node: &Node, nodes: BTreeSet<u32>) {
     }
 }
 
-async fn overview(node: &Node) -> Overview {
+async fn overview(node: &ReplicatedNode) -> Overview {
     let mut overview = Overview {
         node: node.me(),
         not_ready: node.readiness().await.err().map(text),

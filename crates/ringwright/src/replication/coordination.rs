@@ -19,9 +19,9 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tracing::warn;
 
-use crate::cluster::Publisher;
 use crate::error::Ended;
-use crate::replica::{HostedReplica, Message};
+use crate::replication::cluster::Publisher;
+use crate::replication::replica::{HostedReplica, Message};
 
 /// The most requests that are taken in one turn of the event loop.
 const REQUESTS_MAX: usize = 1024;

@@ -6,20 +6,21 @@ use std::time::Duration;
 use ringwright_node::unstable::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
-use crate::replica::{NotReady, Remote, UnavailabilityReason, metrics};
-use crate::{ClusterError, Ended, Node};
+use crate::Ended;
+use crate::replication::replica::{NotReady, Remote, UnavailabilityReason, metrics};
+use crate::replication::{ClusterError, ReplicatedNode};
 
 /// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by default.
 const MAJORITY_TIME: Duration = Duration::from_millis(800);
 
-/// Why a node shouldn't get clients now; see [`Node::readiness`].
+/// Why a node shouldn't get clients now; see [`ReplicatedNode::readiness`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReadinessError {
     /// The node has ended.
     #[error("the node has ended: {0}")]
     Ended(Ended),
-    /// The node is [drained](Node::drain).
+    /// The node is [drained](ReplicatedNode::drain).
     #[error("the node is drained")]
     Drained,
     /// The program has [hung](crate::Builder::hang_timeout) for too long, and has lost any leaderships and shards.
@@ -42,7 +43,7 @@ pub enum ReadinessError {
     ReplicaEnded(String, Ended),
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Checks whether this node can serve clients now: a majority answers it within 0.8 s, it isn't
     /// drained, and each of its replicas has caught up, keeps up, and isn't known to be wrong. Use
     /// this for a load balancer's check, or for a readiness probe. Cancel safe.
@@ -61,25 +62,23 @@ impl Node {
         if view.is_drained {
             return Err(ReadinessError::Drained);
         }
-        if let Some(cluster) = &self.cluster {
-            // This also waits for an election that is about to end.
-            let is_confirmed =
-                timeout(MAJORITY_TIME, cluster.registry.barrier()).await == Ok(Ok(()));
-            let status = cluster
-                .registry
-                .status()
-                .await
-                .map_err(|_| ReadinessError::Ended(cluster.registry.why_ended()))?;
-            let silence =
-                (!is_confirmed).then_some(NotReady::Unavailable(UnavailabilityReason::NoMajority));
-            status
-                .not_ready
-                .or(silence)
-                .map_or(Ok(()), |why| Err(ReadinessError::Cluster(why)))?;
-            let view = self.view().await.map_err(ReadinessError::Ended)?;
-            if let Some(name) = view.replica_needing_earlier_disk(self.me()) {
-                return Err(ReadinessError::NeedsEarlierDisk(name.into()));
-            }
+        let cluster = &self.cluster;
+        // This also waits for an election that is about to end.
+        let is_confirmed = timeout(MAJORITY_TIME, cluster.registry.barrier()).await == Ok(Ok(()));
+        let status = cluster
+            .registry
+            .status()
+            .await
+            .map_err(|_| ReadinessError::Ended(cluster.registry.why_ended()))?;
+        let silence =
+            (!is_confirmed).then_some(NotReady::Unavailable(UnavailabilityReason::NoMajority));
+        status
+            .not_ready
+            .or(silence)
+            .map_or(Ok(()), |why| Err(ReadinessError::Cluster(why)))?;
+        let view = self.view().await.map_err(ReadinessError::Ended)?;
+        if let Some(name) = view.replica_needing_earlier_disk(self.me()) {
+            return Err(ReadinessError::NeedsEarlierDisk(name.into()));
         }
         for replica in self.replicas.all() {
             match replica.status().await.map(|it| it.not_ready) {
@@ -97,7 +96,7 @@ impl Node {
     }
 
     /// Returns the metrics of this node and all its replicas, in the text format of Prometheus. `docs/embedding/operating.md` lists them, and
-    /// has alert rules. This takes as long as [`Node::readiness`]. Cancel safe.
+    /// has alert rules. This takes as long as [`ReplicatedNode::readiness`]. Cancel safe.
     pub async fn metrics(&self) -> String {
         let (is_ready, view, mut readings) = (
             self.readiness().await.is_ok(),
@@ -129,8 +128,8 @@ impl Node {
         page + &metrics::page(&readings)
     }
 
-    /// Prepares this node for a stop: it is no longer [ready](Node::readiness), its leaderships and shards are recalled, and it hands its
-    /// sequencers' roles over. It still votes and answers calls, and keeps its resources. A restart or [`Node::undrain`] ends this state.
+    /// Prepares this node for a stop: it is no longer [ready](ReplicatedNode::readiness), its leaderships and shards are recalled, and it hands its
+    /// sequencers' roles over. It still votes and answers calls, and keeps its resources. A restart or [`ReplicatedNode::undrain`] ends this state.
     ///
     /// Returns once the cluster has recorded that this node owns nothing, which needs a majority. If the future is dropped, the node may
     /// still be drained.
@@ -139,7 +138,6 @@ impl Node {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn drain(&self) -> Result<(), ClusterError> {
-        self.cluster()?;
         self.coordinate(ClusterInput::Drain(true).into());
         self.flush().await;
         let me = self.me();
@@ -156,7 +154,7 @@ impl Node {
             .map_err(ClusterError::of_node)
     }
 
-    /// Lets a [drained](Node::drain) node own leaderships and shards again. Cancel safe.
+    /// Lets a [drained](ReplicatedNode::drain) node own leaderships and shards again. Cancel safe.
     pub async fn undrain(&self) {
         self.coordinate(ClusterInput::Drain(false).into());
         self.flush().await;
@@ -177,9 +175,7 @@ impl Node {
 
     /// Returns the replica of the cluster's own state, and the program's replicas.
     pub(crate) fn all_replicas(&self) -> Vec<Remote> {
-        self.cluster
-            .iter()
-            .map(|cluster| Remote::clone(&cluster.registry))
+        std::iter::once(Remote::clone(&self.cluster.registry))
             .chain(self.replicas.all())
             .collect()
     }

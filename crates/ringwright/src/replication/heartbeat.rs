@@ -11,7 +11,8 @@ use ringwright_runtime::host;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
-use crate::{CoordinationRequest, StateProgress};
+use crate::replication::coordination::Request as CoordinationRequest;
+use crate::replication::replica::Progress as StateProgress;
 
 /// The default of [`Builder::hang_timeout`](crate::Builder::hang_timeout).
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);

@@ -49,12 +49,13 @@ use ringwright_totem::Config;
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::address::ParsedAddress;
-use crate::{Builder, ClusterError, Node, Quorum, Refusal};
+use crate::{Builder, Ended, Node, Quorum};
 use address::Addresses;
 pub use agent::{Agent, Result};
 use agent::{FenceCallback, SharedAgent};
 pub use guard::Guard;
-use runner::{Message, Runner};
+pub(crate) use runner::Message;
+use runner::Runner;
 
 /// What a [`Builder`] has been told about resources.
 #[derive(Clone, Default)]
@@ -74,10 +75,6 @@ impl fmt::Debug for Declared {
 }
 
 impl Declared {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.declaration.is_empty()
-    }
-
     /// Checks the declaration and the host. The agents will run on the current runtime. Returns `None` if there are no resources.
     pub(crate) async fn prepare(
         &self,
@@ -85,7 +82,7 @@ impl Declared {
         places: &VecMap<u32, ParsedAddress>,
         quorum: Option<Quorum>,
     ) -> Result<Option<Prepared>, String> {
-        if self.is_empty() {
+        if self.declaration.is_empty() {
             return Ok(None);
         }
         let ip = |place: &ParsedAddress| match place {
@@ -104,12 +101,7 @@ impl Declared {
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
-        let runner = Runner::new(
-            me,
-            supervisor.placement().clone(),
-            self.agents.clone(),
-            self.fence.clone(),
-        );
+        let runner = Runner::new(me, self.agents.clone(), self.fence.clone());
         Ok(Some(Prepared {
             supervisor,
             runner,
@@ -134,7 +126,7 @@ impl Prepared {
         self,
         config: Config,
         mut store: impl Store,
-    ) -> Result<(Launch, Handle), StartError> {
+    ) -> Result<(Launch, mpsc::Sender<Message>), StartError> {
         // The file has corosync's format, without a checksum. All peers would adopt its number, of which fencing tokens only hold 32 bits.
         if store.load().map_err(StartError::Store)?.ring_seq > u64::from(u32::MAX / 2) {
             let why = format!(
@@ -151,33 +143,25 @@ impl Prepared {
         let settings = Settings::default()
             .with_unix_at_zero(host::since_1970().as_secs())
             .with_exact_leases(self.addresses.are_exact());
-        let (handle, program) = (self.runner.handle(), Box::new(self.runner));
+        let (handle, program) = (self.runner.sender.clone(), Box::new(self.runner));
         let launch =
             Launch::with_resources(config, host::unique(), store, settings, self.addresses)?;
         Ok((launch.with_program(self.supervisor, program), handle))
     }
 }
 
-/// The state behind a [`Node`]'s methods for resources.
-#[derive(Clone, Debug)]
-pub(crate) struct Handle {
-    /// Where the resources run.
-    placement: watch::Receiver<Placement>,
-    /// The queue to the event loop.
-    messages: mpsc::Sender<Message>,
-}
-
-impl Builder {
+impl<K> Builder<K> {
     /// Adds a resource, and the agent that starts, stops and monitors it on this node. The module [`resource`](crate::resource) has an
     /// example. Clones of this builder share the agent.
     ///
     /// [`Builder::start`] checks all resources and constraints. It fails with the name of the first invalid item, before the other nodes
     /// have noticed anything.
     pub fn resource(mut self, resource: Resource, agent: impl Agent) -> Self {
-        self.resources
+        self.settings
+            .resources
             .agents
             .insert(resource.name().into(), Arc::new(Mutex::new(agent)));
-        self.resources.declaration.resources.push(resource);
+        self.settings.resources.declaration.resources.push(resource);
         self
     }
 
@@ -194,7 +178,8 @@ impl Builder {
     /// Under `ringwright-turmoil`, on any system, the address is placed like any other resource, but no packets are routed to it.
     #[cfg(feature = "floating-address")]
     pub fn floating_address(mut self, name: &str, address: &str) -> Self {
-        self.resources
+        self.settings
+            .resources
             .declaration
             .resources
             .push(ringwright_node::unstable::floating_address(name, address));
@@ -203,7 +188,11 @@ impl Builder {
 
     /// Adds a constraint on the resources.
     pub fn constraint(mut self, constraint: Constraint) -> Self {
-        self.resources.declaration.constraints.push(constraint);
+        self.settings
+            .resources
+            .declaration
+            .constraints
+            .push(constraint);
         self
     }
 
@@ -216,43 +205,35 @@ impl Builder {
         mut self,
         fence: impl Fn(u32) -> F + Send + Sync + 'static,
     ) -> Self {
-        self.resources.fence = Some(Arc::new(move |node| Box::pin(fence(node))));
-        self.resources.declaration.can_fence = true;
+        self.settings.resources.fence = Some(Arc::new(move |node| Box::pin(fence(node))));
+        self.settings.resources.declaration.can_fence = true;
         self
     }
 }
 
 impl Node {
-    /// Returns a channel that shows where the resources run. It closes when the node ends.
-    ///
-    /// # Errors
-    /// [`Refusal::NoResources`] if the node was started without resources.
-    pub fn watch_placement(&self) -> Result<watch::Receiver<Placement>, ClusterError> {
-        Ok(self
-            .resources
-            .as_ref()
-            .ok_or(Refusal::NoResources)?
-            .placement
-            .clone())
+    /// Returns a channel that shows where the resources run. It closes when the node ends. On a node
+    /// without resources, the placement stays empty.
+    #[must_use]
+    pub fn watch_placement(&self) -> watch::Receiver<Placement> {
+        self.runtime.news().placement.clone()
     }
 
-    /// Explains why a resource is where it is, or runs nowhere. This runs the scheduler on the node's thread. Cancel safe.
+    /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this node
+    /// nor the cluster has such a resource. This runs the scheduler on the node's thread. Cancel safe.
     ///
     /// # Errors
-    /// [`Refusal::NoResources`]; [`Refusal::UnknownResource`]; [`ClusterError::Ended`] if the node has ended.
-    pub async fn why(&self, resource: &str) -> Result<Explanation, ClusterError> {
-        let (placement, name) = (self.watch_placement()?, resource.to_owned());
+    /// If the node has ended.
+    pub async fn why(&self, resource: &str) -> Result<Option<Explanation>, Ended> {
+        let (placement, name) = (self.watch_placement(), resource.to_owned());
         self.runtime
             .until(|_| true)
             .await
-            .map_err(ClusterError::of_node)?;
+            .map_err(Ended::of_request)?;
         let found = self
             .runtime
             .query(move |node| explain(node.manager()?, &placement.borrow(), &name));
-        found
-            .await
-            .map_err(ClusterError::of_node)?
-            .ok_or_else(|| Refusal::UnknownResource(resource.into()).into())
+        found.await.map_err(Ended::of_request)
     }
 
     /// With `true`, moves all resources away from this node, and returns once they have stopped here. The node goes on voting, and keeps
@@ -261,17 +242,18 @@ impl Node {
     /// The call needs no quorum. It also returns when another call reverses it. If the future is dropped, the request may stay in force.
     ///
     /// # Errors
-    /// [`Refusal::NoResources`]; [`ClusterError::Ended`] if the node has ended.
-    pub async fn set_standby(&self, is_on: bool) -> Result<(), ClusterError> {
-        let (handle, (reply, answer)) = (
-            self.resources.as_ref().ok_or(Refusal::NoResources)?,
-            oneshot::channel(),
-        );
+    /// If the node has ended.
+    pub async fn set_standby(&self, is_on: bool) -> Result<(), Ended> {
+        // A node without resources has nothing to move.
+        let Some(queue) = &self.standby else {
+            return Ok(());
+        };
+        let (reply, answer) = oneshot::channel();
         // If the event loop is gone, so is the sender of the answer.
-        let _ = handle.messages.send(Message::Standby(is_on, reply)).await;
+        let _ = queue.send(Message::Standby(is_on, reply)).await;
         match answer.await {
             Ok(()) => Ok(()),
-            Err(_) => Err(ClusterError::Ended(self.ended().await)),
+            Err(_) => Err(self.ended().await),
         }
     }
 }

@@ -6,14 +6,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Placement, Task, TaskId};
+use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Task, TaskId};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::{BoxFuture, Program, host, observer, watch};
+use ringwright_runtime::{BoxFuture, Program, host, observer};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};
 
-use super::Handle;
 use super::agent::{Call, FenceCallback, Result, SharedAgent};
 use super::guard::{Guard, Lease};
 
@@ -21,7 +20,7 @@ use super::guard::{Guard, Lease};
 const MESSAGES_MAX: usize = 64;
 
 /// A message from the program's runtime to the event loop.
-pub(super) enum Message {
+pub(crate) enum Message {
     /// A task has ended.
     Done(TaskId, Outcome),
     /// The program begins or ends standby, and waits for the answer.
@@ -43,12 +42,12 @@ pub(super) struct Runner {
     runtime: tokio::runtime::Handle,
     /// The leases that haven't been ended, by the resource's name.
     leases: BTreeMap<String, Arc<Lease>>,
-    /// Shows the placement to the program.
-    placement: watch::Sender<Placement>,
+    /// True while the node is on standby, and has stopped all its resources.
+    is_on_standby: bool,
     /// The callers of `set_standby`, each with its argument.
     callers: Vec<(bool, oneshot::Sender<()>)>,
     /// The sending end of `messages`.
-    sender: mpsc::Sender<Message>,
+    pub(super) sender: mpsc::Sender<Message>,
     /// The messages from the program's runtime.
     messages: mpsc::Receiver<Message>,
     /// The message that has woken the event loop.
@@ -59,7 +58,6 @@ impl Runner {
     /// Starts a task for each agent on the current runtime.
     pub(super) fn new(
         me: u32,
-        placement: Placement,
         agents: BTreeMap<String, SharedAgent>,
         fence: Option<FenceCallback>,
     ) -> Self {
@@ -71,7 +69,7 @@ impl Runner {
         };
         Self {
             me,
-            placement: watch::Sender::new(placement),
+            is_on_standby: false,
             agents: agents.into_iter().map(start).collect(),
             fence,
             runtime: tokio::runtime::Handle::current(),
@@ -80,13 +78,6 @@ impl Runner {
             sender,
             messages,
             received: None,
-        }
-    }
-
-    pub(super) fn handle(&self) -> Handle {
-        Handle {
-            placement: self.placement.subscribe(),
-            messages: self.sender.clone(),
         }
     }
 
@@ -203,8 +194,7 @@ impl Program for Runner {
             .take()
             .or_else(|| self.messages.try_recv().ok())
         else {
-            let is_on_standby = self.placement.borrow().standby.contains(&self.me);
-            self.answer_callers(is_on_standby);
+            self.answer_callers(self.is_on_standby);
             return false;
         };
         self.on_message(clock, message, node);
@@ -216,7 +206,7 @@ impl Program for Runner {
             Output::Lease { resource, until } => self.on_lease(clock, resource, until, node),
             Output::Run { id, task, timeout } => self.run(clock, id, task, timeout, node),
             Output::Event(Event::Placement(placement)) => {
-                _ = self.placement.send_replace(placement)
+                self.is_on_standby = placement.standby.contains(&self.me)
             }
             Output::Event(Event::Log(line)) => error!("{line}"),
             _ => {}
@@ -230,13 +220,6 @@ impl Drop for Runner {
         for lease in self.leases.values() {
             lease.set_end(Duration::ZERO);
         }
-        self.placement.send_modify(|placement| {
-            placement
-                .resources
-                .values_mut()
-                .for_each(|node| *node = None);
-            placement.standby.clear();
-        });
     }
 }
 

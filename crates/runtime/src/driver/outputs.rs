@@ -62,6 +62,9 @@ impl<T: Transport> Driver<T> {
                 Output::Ping(peer) => self.ping(peer),
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
                 Output::Run { .. } | Output::Lease { .. } | Output::Event(_) => {
+                    if let (Output::Event(event), Some(node)) = (&output, &self.node) {
+                        self.news.publish(node.stack().config().me().0, event);
+                    }
                     if let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut()) {
                         program.on_output(self.clock, output, node);
                     }

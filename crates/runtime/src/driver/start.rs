@@ -16,6 +16,7 @@ use super::{Driver, NodeThread};
 use crate::clock::Clock;
 use crate::feed::Feed;
 use crate::log::Log;
+use crate::news::Publisher;
 use crate::optional::{Recorder, ResourceRunner};
 use crate::request::channels;
 use crate::sessions::Sessions;
@@ -187,7 +188,13 @@ impl<T: Transport> Driver<T> {
         let ended_tx = crate::watch::Sender::new(None);
         let ended = ended_tx.subscribe();
         let clock = Clock::start();
+        let news = Publisher::default();
+        #[cfg(feature = "resources")]
+        if let Some(supervisor) = &setup.supervisor {
+            news.placement.send_replace(supervisor.placement().clone());
+        }
         let handle = NodeHandle {
+            news: news.subscribe(),
             me,
             clock,
             outbox,
@@ -231,6 +238,7 @@ impl<T: Transport> Driver<T> {
             sessions: Sessions::new(me),
             conditions: Vec::new(),
             feed,
+            news,
             resources,
             program,
             reason: None,

@@ -35,6 +35,18 @@ pub struct FileStore {
     ring_id: NumberFile,
     /// The state that the files have, so that only changed values are written.
     saved: Stable,
+    /// Keeps other nodes out of the directory until the last write has ended.
+    lock: Option<HeldLock>,
+}
+
+/// A lock, which has nothing to show.
+#[derive(Clone)]
+struct HeldLock(#[expect(dead_code, reason = "it is only kept")] files::Lock);
+
+impl std::fmt::Debug for HeldLock {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Lock")
+    }
 }
 
 impl FileStore {
@@ -53,7 +65,15 @@ impl FileStore {
             ring_id: NumberFile::new(directory.join(format!("ringid_{me}"))),
             directory,
             saved: Stable::default(),
+            lock: None,
         })
+    }
+
+    /// Keeps a lock for as long as the store exists.
+    #[must_use]
+    pub fn with_lock(mut self, lock: Option<files::Lock>) -> Self {
+        self.lock = lock.map(HeldLock);
+        self
     }
 
     /// Like [`FileStore::open`], for a program such as the daemon, which runs the stored configuration's agents as root.

@@ -117,7 +117,7 @@ fn is_host_idle(host: &StepHost) -> bool {
                 && !running.is_send_only()
                 && host.writing.is_none()
                 // A coordinator renews its leases all the time, so it is never idle.
-                && running.node.stack().coordinator().is_none()
+                && !running.node.stack().has_coordinator()
                 && phase == PhaseName::Operational
                 // The node forgets a stall after some time on its own clock, which doesn't advance during skipped time.
                 && !running.node.stack().engine().ring().remembers_stall()

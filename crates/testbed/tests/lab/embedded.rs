@@ -129,7 +129,7 @@ fn a_simulation_places_an_address_without_the_kernel() {
                         .constraint(Constraint::location("ip", 2, 100))
                         .start()
                         .await?;
-                    let mut placement = node.watch_placement()?;
+                    let mut placement = node.watch_placement();
                     loop {
                         placement.changed().await?;
                         holder.set(placement.borrow().node_of("ip"));

@@ -6,8 +6,8 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Earlier, OpenError};
-use ringwright::{BuildError, Ended, Node, Replica, State};
+use ringwright::replication::{ApplyError, Earlier, OpenError, Replica, ReplicatedNode, State};
+use ringwright::{BuildError, Ended, Node};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -170,7 +170,10 @@ impl Program {
         loop {
             let mut peers = self.shared.borrow().peers.clone();
             peers.insert(self.me);
-            let builder = Node::builder(self.me).key([7; 32]).found_on_request();
+            let builder = Node::builder(self.me)
+                .replication()
+                .key([7; 32])
+                .found_on_request();
             let started = builder
                 .store(self.host(|host| host.directory()))
                 .peers(peers.into_iter().map(|id| (id, super::name(id))))
@@ -195,19 +198,20 @@ impl Program {
     }
 
     /// Tells the cluster of the operator's changes to the list of peers.
-    async fn change_peers(&self, node: &Node) {
-        let members = node.watch_members().await.unwrap();
+    async fn change_peers(&self, node: &ReplicatedNode) {
+        let members = node.watch_peers();
         loop {
             sleep(POLL).await;
             let (known, leaving) = (members.borrow().clone(), self.shared.borrow().leaving);
             self.host(|host| {
-                (host.voters, host.has_ghost) = (known.voters, known.peers.contains_key(&GHOST));
+                (host.voters, host.has_ghost) =
+                    (known.voters, known.addresses.contains_key(&GHOST));
             });
             let newest = *self.shared.borrow().peers.last().unwrap();
             if self.shared.borrow().wants_founding && self.me == newest {
                 self.checked(node.found().await);
                 self.shared.borrow_mut().wants_founding = false;
-            } else if known.has_majority && !known.peers.contains_key(&newest) {
+            } else if known.has_majority && !known.addresses.contains_key(&newest) {
                 let _ = timeout(POLL * 10, node.add_peer(newest, super::name(newest))).await;
             } else if let Some(old) = leaving
                 && let Ok(Ok(())) = timeout(POLL * 40, node.remove_peer(old)).await
@@ -219,7 +223,7 @@ impl Program {
 
     /// Carries out the orders about the ghost peer. The call is dropped as soon as its order is
     /// gone.
-    async fn change_ghost(&self, node: &Node) {
+    async fn change_ghost(&self, node: &ReplicatedNode) {
         let order = || self.host(|host| host.ghost_order);
         let until = async |is_over: &dyn Fn() -> bool| {
             while !is_over() {
@@ -244,7 +248,7 @@ impl Program {
     }
 
     /// Runs the release's work. Returns why its replica has ended, if the replica says so.
-    async fn run_release(&self, node: &Node) -> Option<Ended> {
+    async fn run_release(&self, node: &ReplicatedNode) -> Option<Ended> {
         match self.host(|host| (host.is_undeclared, host.release)) {
             (true, _) => std::future::pending().await,
             (_, Release::First) => self.use_book::<0, false>(node).await,
@@ -254,7 +258,7 @@ impl Program {
     }
 
     /// Declares the replica, and uses it until it ends.
-    async fn use_book<const V: u32, const P: bool>(&self, node: &Node) -> Option<Ended> {
+    async fn use_book<const V: u32, const P: bool>(&self, node: &ReplicatedNode) -> Option<Ended> {
         let mut opening = node.replica("book", Book::<V, P>::default());
         if self.shared.borrow().restores {
             opening = opening.restore(BACKUP);

@@ -11,7 +11,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use ringwright::{Node, Replica, State};
+use ringwright::Node;
+use ringwright::replication::{Replica, State};
 use ringwright_conf::term::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +69,9 @@ impl Store {
         let mut builder = tokio::runtime::Builder::new_current_thread();
         let runtime = builder.enable_all().build()?;
         let peers = (1..=self.nodes).map(|node| (node, IpAddr::from(address(node))));
-        let node = Node::builder(self.node).peers(peers.collect::<BTreeMap<_, _>>());
+        let node = Node::builder(self.node)
+            .replication()
+            .peers(peers.collect::<BTreeMap<_, _>>());
         let node = node.key(KEY).store(DIRECTORY);
         let replica = runtime.block_on(async {
             let node = node.start().await.map_err(Failure::new)?;

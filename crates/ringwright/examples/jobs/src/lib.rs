@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::{Replica, State};
+use ringwright::replication::{Replica, State};
 use serde::{Deserialize, Serialize};
 
 /// Maximum time for a job.

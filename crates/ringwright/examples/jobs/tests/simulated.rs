@@ -20,7 +20,12 @@ struct Observed {
 
 async fn worker(me: u32, observed: Observed) -> turmoil::Result {
     let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
-    let node = Node::builder(me).peers(peers).key([7; 32]).start().await?;
+    let node = Node::builder(me)
+        .replication()
+        .peers(peers)
+        .key([7; 32])
+        .start()
+        .await?;
     let jobs = node.replica("jobs", Jobs::default()).in_memory().await?;
     if me == 1 {
         for number in 0..JOBS {

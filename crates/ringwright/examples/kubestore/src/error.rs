@@ -3,7 +3,7 @@
 
 use std::io;
 
-use ringwright::replica::ApplyError;
+use ringwright::replication::ApplyError;
 use serde::{Deserialize, Serialize};
 use tonic::{Code, Status};
 

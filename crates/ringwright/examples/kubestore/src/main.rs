@@ -23,8 +23,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use ringwright::Node;
-use ringwright::replica::{ApplyError, WithStorage};
-
+use ringwright::replication::{ApplyError, WithStorage};
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
@@ -138,7 +137,7 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         read(&options.secret_file)?;
     }
     let secret = ringwright::key_file(&options.secret_file)?;
-    let mut builder = Node::builder(options.id)
+    let mut builder = Node::builder(options.id).replication()
         .peers(options.peers)
         .key(secret)
         .store(&options.data_dir)

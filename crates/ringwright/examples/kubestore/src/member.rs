@@ -1,19 +1,9 @@
 //! Answers the calls that have one request and one response. Writes become commands of the replica, and reads take a view of its store.
 
-use etcd_client::proto::{
-    PbAlarmMember, PbAlarmRequest, PbAlarmResponse, PbCompactionRequest, PbCompactionResponse,
-    PbDeleteRequest, PbDeleteResponse, PbLeaseGrantRequest, PbLeaseGrantResponse,
-    PbLeaseKeepAliveRequest, PbLeaseKeepAliveResponse, PbLeaseLeasesRequest, PbLeaseLeasesResponse,
-    PbLeaseRevokeRequest, PbLeaseRevokeResponse, PbLeaseTimeToLiveRequest,
-    PbLeaseTimeToLiveResponse, PbMember, PbMemberListRequest, PbMemberListResponse, PbPutRequest,
-    PbPutResponse, PbRangeRequest, PbRangeResponse, PbResponseHeader, PbResponseOp,
-    PbStatusRequest, PbStatusResponse, PbTxnOpRequest as Operation, PbTxnOpResponse as Response,
-    PbTxnRequest, PbTxnRequestOp, PbTxnResponse,
-};
+use etcd_client::proto::{PbAlarmMember, PbAlarmRequest, PbAlarmResponse, PbCompactionRequest, PbCompactionResponse, PbDeleteRequest, PbDeleteResponse, PbLeaseGrantRequest, PbLeaseGrantResponse, PbLeaseKeepAliveRequest, PbLeaseKeepAliveResponse, PbLeaseLeasesRequest, PbLeaseLeasesResponse, PbLeaseRevokeRequest, PbLeaseRevokeResponse, PbLeaseTimeToLiveRequest, PbLeaseTimeToLiveResponse, PbMember, PbMemberListRequest, PbMemberListResponse, PbPutRequest, PbPutResponse, PbRangeRequest, PbRangeResponse, PbResponseHeader, PbResponseOp, PbStatusRequest, PbStatusResponse, PbTxnOpRequest as Operation, PbTxnOpResponse as Response, PbTxnRequest, PbTxnRequestOp, PbTxnResponse};
 use etcd_client::{AlarmAction, AlarmType};
 use prost::Message;
-use ringwright::replica::{NotReady, WithStorage};
-use ringwright::{Node, Replica};
+use ringwright::replication::{ReplicatedNode, NotReady, WithStorage, Replica};
 use tonic::Status;
 
 use crate::error::unavailable;
@@ -30,7 +20,7 @@ pub type Answer<T> = Result<T, Status>;
 #[derive(Clone)]
 pub struct Member {
     /// The member's node.
-    pub node: Node,
+    pub node: ReplicatedNode,
     /// Its replica of the store.
     pub replica: Replica<WithStorage<Store>>,
 }
@@ -167,9 +157,7 @@ impl Member {
     pub async fn members(&self, _: PbMemberListRequest) -> Answer<PbMemberListResponse> {
         let all = self
             .node
-            .watch_members()
-            .await
-            .map_err(|error| Status::unavailable(error.to_string()))?
+            .watch_peers()
             .borrow()
             .clone();
         let member = |(id, address): (&u32, &String)| PbMember {
@@ -187,7 +175,7 @@ impl Member {
         };
         Ok(PbMemberListResponse {
             header: self.header(0),
-            members: all.peers.iter().map(member).collect(),
+            members: all.addresses.iter().map(member).collect(),
         })
     }
 

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replica::{ApplyError, Earlier};
-use ringwright::{ClusterError, Node, Replica, State};
+use ringwright::replication::{ReplicatedNode, ApplyError, Earlier, ClusterError, Replica, State};
 use serde::{Deserialize, Serialize};
 
 /// The replicated state.
@@ -118,7 +117,7 @@ pub async fn wait_for_lock(locks: &Replica<Locks>, name: &str, session: u64) -> 
 }
 
 /// Prints the number of sessions and locks once a minute, on one instance only: the leader. Returns when the node has ended.
-pub async fn report(node: &Node, locks: &Replica<Locks>) -> Result<(), ClusterError> {
+pub async fn report(node: &ReplicatedNode, locks: &Replica<Locks>) -> Result<(), ClusterError> {
     let candidacy = node.lead("reporter").await?;
     loop {
         let guard = candidacy.won().await?;

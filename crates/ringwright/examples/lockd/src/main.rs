@@ -13,8 +13,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post, put};
 use lockd::{Command, Denied, Locks, report, wait_for_lock};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use ringwright::replica::ApplyError;
-use ringwright::{Node, Replica};
+use ringwright::replication::{ReplicatedNode, ApplyError, Replica};
+use ringwright::Node;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -25,7 +25,7 @@ type App = State<Service>;
 #[derive(Clone)]
 struct Service {
     /// This instance's node.
-    node: Node,
+    node: ReplicatedNode,
     /// Its replica of the locks.
     locks: Replica<Locks>,
     /// Renders the metrics.
@@ -78,7 +78,7 @@ async fn metrics(State(app): App) -> Answer {
 }
 
 async fn members(State(app): App) -> Answer {
-    let members = app.node.watch_members().await.map_err(failed)?.borrow().clone();
+    let members = app.node.watch_peers().borrow().clone();
     let leader = app.node.leader("reporter").await.map_err(failed)?.now().map(|it| it.node);
     let line = |(id, http): (&u32, &Vec<u8>)| {
         let role = if leader == Some(*id) {
@@ -148,7 +148,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let (store, recorder) = (PathBuf::from(setting("LOCKD_STORE")?), PrometheusBuilder::new().install_recorder()?);
     let (public, private) = (TcpListener::bind(&http).await?, TcpListener::bind(setting("LOCKD_ADMIN")?).await?);
 
-    let mut builder = Node::builder(me).peers(peers).store(&store).data(http);
+    let mut builder = Node::builder(me).replication().peers(peers).store(&store).data(http);
     if let Ok(path) = var("LOCKD_SOCKET") {
         builder = builder.admin_socket(path);
     }

@@ -1,4 +1,4 @@
-//! [`Node::assign`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
+//! [`ReplicatedNode::assign`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
 //!
 //! The registry decides the owners. This module encodes the items, and returns a [`LeaseGuard`] for each item that this node gets.
 
@@ -16,18 +16,18 @@ use super::error::ClusterError;
 use super::guard::LeaseGuard;
 use super::leadership::registry_name;
 use super::publisher::PublishedChannels;
-use crate::Node;
-use crate::error::Refusal;
+use crate::replication::ReplicatedNode;
+use crate::replication::error::Refusal;
 
 /// The maximum length of an encoded item, in bytes.
 const KEY_MAX: usize = 255;
 
-/// The settings of an assignment; see [`Node::assign`]. Await this value to make the node a candidate for the items.
+/// The settings of an assignment; see [`ReplicatedNode::assign`]. Await this value to make the node a candidate for the items.
 #[must_use]
 #[derive(Debug)]
 pub struct Assigning<T> {
     /// The node that becomes a candidate.
-    node: Node,
+    node: ReplicatedNode,
     /// The assignment's name.
     name: String,
     /// The items.
@@ -36,7 +36,7 @@ pub struct Assigning<T> {
     grace: Duration,
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Makes this node a candidate for owning a share of these items, such as shards.
     ///
     /// Each item has at most one owner, which is chosen among the voters that are candidates for it. The items are spread evenly, and as
@@ -46,7 +46,7 @@ impl Node {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
-    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
+    /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn serve(_: u32) {}
     /// let mut mine = node.assign("shards", 0..48).await?;
     /// // A real program calls `next` in a loop, for as long as it runs.
@@ -111,7 +111,7 @@ impl<T: Serialize> Assigning<T> {
                 return Err(Refusal::DuplicateItem.into());
             }
         }
-        let (cluster, keys) = (self.node.cluster()?, items.keys().cloned().collect());
+        let (cluster, keys) = (&self.node.cluster, items.keys().cloned().collect());
         let candidacy = cluster.become_candidate(&self.node, group, keys, self.grace)?;
         let published = self.node.published.clone();
         Ok(Assignment {
@@ -132,7 +132,7 @@ impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
     }
 }
 
-/// This node's share of some items; see [`Node::assign`].
+/// This node's share of some items; see [`ReplicatedNode::assign`].
 ///
 /// The node stops being a candidate when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The
 /// handles are the clones of this value, the results of other calls of `assign` with the same name, and their [`LeaseGuard`]s.
@@ -177,7 +177,7 @@ impl<T: Clone> Assignment<T> {
             }
             self.candidacy
                 .node
-                .cluster()?
+                .cluster
                 .changed(&mut self.published.ownerships)
                 .await?;
         }
@@ -212,6 +212,6 @@ impl<T: Clone> Assignment<T> {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.candidacy.node.cluster()?.resign(&self.candidacy).await
+        self.candidacy.node.cluster.resign(&self.candidacy).await
     }
 }

@@ -8,8 +8,8 @@ use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::ClusterInput;
 use ringwright_replica::cluster::Candidacy;
 
-use crate::Node;
-use crate::error::Refusal;
+use crate::replication::ReplicatedNode;
+use crate::replication::error::Refusal;
 
 /// The maximum number of leaderships and assignments of one process.
 const CANDIDACIES_MAX: usize = 1024;
@@ -24,7 +24,7 @@ pub(super) struct Candidacies(Arc<Mutex<VecMap<String, Weak<CandidacyHandle>>>>)
 #[derive(Debug)]
 pub(super) struct CandidacyHandle {
     /// The node, which keeps running while the candidacy exists.
-    pub(super) node: Node,
+    pub(super) node: ReplicatedNode,
     /// The name of the leadership or the assignment in the registry.
     pub(super) group: String,
     /// All candidacies of the node.
@@ -36,7 +36,7 @@ impl Candidacies {
     /// halfway through it.
     pub(super) fn submit(
         &self,
-        node: &Node,
+        node: &ReplicatedNode,
         group: String,
         candidacy_request: Candidacy,
         grace: Duration,

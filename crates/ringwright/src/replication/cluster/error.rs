@@ -5,8 +5,9 @@ use ringwright_runtime::RequestError;
 use ringwright_totem::Rejected;
 use ringwright_totem::group::JoinError;
 
-use crate::error::{Effect, Ended, Refusal, Waiting};
-use crate::replica::ApplyError;
+use crate::error::Ended;
+use crate::replication::error::{Effect, Refusal, Waiting};
+use crate::replication::replica::ApplyError;
 
 /// Why a call about peers, resources, leaders, shards or groups has failed. [`ClusterError::effect`] says whether it has changed anything.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -86,12 +86,12 @@ impl Ownership {
 ///
 /// Keep the guard while you work. When the item is to move to another node, that node starts once all clones of the guard have been
 /// dropped, or once the grace period is over. Dropping a guard at any other time changes nothing, as long as the program keeps its
-/// [`Leadership`](crate::Leadership) or [`Assignment`](crate::Assignment). A guard alone also keeps the node a candidate.
+/// [`Leadership`](crate::replication::Leadership) or [`Assignment`](crate::replication::Assignment). A guard alone also keeps the node a candidate.
 ///
 /// A process may be paused just after [`LeaseGuard::is_valid`] has returned true. So a system that must never accept a late write has to
-/// check the [fencing token](LeaseGuard::token), as [`Replica::apply_as`](crate::Replica::apply_as) does.
+/// check the [fencing token](LeaseGuard::token), as [`Replica::apply_as`](crate::replication::Replica::apply_as) does.
 ///
-/// [`Node::lead`](crate::Node::lead) and [`Node::assign`](crate::Node::assign) have examples.
+/// [`ReplicatedNode::lead`](crate::replication::ReplicatedNode::lead) and [`ReplicatedNode::assign`](crate::replication::ReplicatedNode::assign) have examples.
 #[derive(Clone, Debug)]
 pub struct LeaseGuard {
     /// The ownership that this guard stands for.
@@ -106,7 +106,7 @@ impl LeaseGuard {
     /// Returns the fencing token, which is higher than the token of every earlier ownership in this cluster.
     ///
     /// Tokens start at the number of microseconds since 1970, so they keep rising even after all disks were lost, unless a clock was wrong.
-    /// After a [restore](crate::replica::Replication::restore), they are higher than the tokens of the backup's cluster, whatever the
+    /// After a [restore](crate::replication::replica::Replication::restore), they are higher than the tokens of the backup's cluster, whatever the
     /// clocks say.
     #[must_use]
     pub fn token(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! Leader election: [`Node::lead`] makes this node a candidate, and [`Node::leader`] only watches who leads.
+//! Leader election: [`ReplicatedNode::lead`] makes this node a candidate, and [`ReplicatedNode::leader`] only watches who leads.
 //!
 //! In the registry, a leadership is an assignment with a single item.
 
@@ -11,8 +11,8 @@ use ringwright_runtime::watch;
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
 use super::guard::{LeaseGuard, Ownership};
-use crate::Node;
-use crate::error::Refusal;
+use crate::replication::ReplicatedNode;
+use crate::replication::error::Refusal;
 
 /// How long a leader may take to drop its lease guards when the leadership moves to another node.
 const GRACE: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, ClusterErr
     Ok(format!("{kind} {name}"))
 }
 
-/// This node's candidacy for a leadership; see [`Node::lead`], which has an example.
+/// This node's candidacy for a leadership; see [`ReplicatedNode::lead`], which has an example.
 ///
 /// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
 /// clones of this value, the results of other calls of `lead` with the same name, and their [`LeaseGuard`]s.
@@ -68,7 +68,7 @@ impl Leadership {
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn won(&self) -> Result<LeaseGuard, ClusterError> {
-        let (cluster, mut ownerships) = (self.candidacy.node.cluster()?, self.ownerships.clone());
+        let (cluster, mut ownerships) = (&self.candidacy.node.cluster, self.ownerships.clone());
         loop {
             if let Some(guard) = self.guard() {
                 return Ok(guard);
@@ -102,7 +102,7 @@ impl Leadership {
         let token = ownership.fence.token;
         self.candidacy
             .node
-            .cluster()?
+            .cluster
             .apply(Command::HandOver { token, to })
             .await
     }
@@ -116,15 +116,15 @@ impl Leadership {
     ///
     /// [`ClusterError::Ended`] if the node has ended.
     pub async fn resign(self) -> Result<(), ClusterError> {
-        self.candidacy.node.cluster()?.resign(&self.candidacy).await
+        self.candidacy.node.cluster.resign(&self.candidacy).await
     }
 }
 
-/// Watches which node has a leadership; see [`Node::leader`].
+/// Watches which node has a leadership; see [`ReplicatedNode::leader`].
 #[derive(Clone, Debug)]
 pub struct Leader {
     /// The node, which keeps running while this handle exists.
-    node: Node,
+    node: ReplicatedNode,
     /// The leadership's name in the registry.
     group: String,
     /// The latest registry, while this node is quorate.
@@ -153,12 +153,12 @@ impl Leader {
             if std::mem::replace(&mut self.seen, now.map(|it| it.token)) != self.seen {
                 return Ok(now);
             }
-            self.node.cluster()?.changed(&mut self.registry).await?;
+            self.node.cluster.changed(&mut self.registry).await?;
         }
     }
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Makes this node a candidate for the leadership `name`. At most one candidate leads at any time, and only a voter can lead.
     ///
     /// A node stays the leader until it drops its last handle, resigns, hands over, [hangs](crate::Builder::hang_timeout), or loses its
@@ -171,7 +171,7 @@ impl Node {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
-    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
+    /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn build_index(_fencing_token: u64) {}
     /// let indexer = node.lead("indexer").await?;
     /// let guard = indexer.won().await?; // Returns once this node is the leader.
@@ -186,14 +186,14 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`], [`Refusal::FromConf`];
+    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`];
     /// [`ClusterError::Ended`] if the node has ended.
     #[expect(
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
     pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
-        let (group, cluster) = (registry_name("leadership", name)?, self.cluster()?);
+        let (group, cluster) = (registry_name("leadership", name)?, &self.cluster);
         // A leadership is a group with a single item, which has an empty name.
         let items = vec![Vec::new()];
         Ok(Leadership {
@@ -206,13 +206,12 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// As [`Node::lead`].
+    /// As [`ReplicatedNode::lead`].
     #[expect(
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
     pub async fn leader(&self, name: &str) -> Result<Leader, ClusterError> {
-        self.cluster()?;
         let (group, registry) = (
             registry_name("leadership", name)?,
             self.published.registry.clone(),

@@ -13,19 +13,23 @@ mod publisher;
 mod recovery;
 mod view;
 
+use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
-use ringwright_node::unstable::coordination::{ReplicaId, Start};
+use ringwright_node::unstable::coordination::Start;
 use ringwright_replica::cluster::{Candidacy, Command, Profile, Registry};
 use ringwright_runtime::{BoxFuture, host, watch};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::directory::{KeyChange, PeerDirectory};
-use crate::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
-use crate::{CoordinationRequest, Node, Refusal};
+use crate::Node;
+use crate::replication::ReplicatedNode;
+use crate::replication::agreed::{AgreedPeers, Channels, KeyChange};
+use crate::replication::coordination::{Coordination, Request as CoordinationRequest};
+use crate::replication::heartbeat::Heartbeat;
+use crate::replication::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
 use candidacy::{Candidacies, CandidacyHandle};
 
 pub use assignment::{Assigning, Assignment};
@@ -37,23 +41,24 @@ pub use recovery::Recovered;
 #[cfg(feature = "admin")]
 pub(crate) use recovery::needed_disks;
 pub use ringwright_replica::cluster::Owner;
-pub use view::Members;
+pub use view::Peers;
 
 /// The maximum length of a node's own data, in bytes.
 pub(crate) const DATA_MAX: usize = 1024;
 /// The name of the replica that holds the registry.
 const NAME: &str = "ringwright.cluster";
 
-/// The state behind a [`Node`]'s methods for peers, leaders and shards.
+/// The state behind a [`ReplicatedNode`]'s methods for peers, leaders and shards.
 #[derive(Debug)]
 pub(crate) struct Handle {
     /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
     pub(crate) registry: replica::Handle,
     /// The program's leaderships and assignments.
     candidacies: Candidacies,
-    /// Sends new keys to the peer directory's task, which ends when this sender is dropped. It is
-    /// `None` on a node without that task.
-    key_changes: Option<mpsc::Sender<KeyChange>>,
+    /// The cluster's name, from which credentials are derived together with a secret.
+    name: String,
+    /// Sends new keys to the peer directory's task.
+    key_changes: mpsc::Sender<KeyChange>,
 }
 
 /// Opens the registry's files. `voters` are only used at the first start, when the files are empty.
@@ -66,19 +71,20 @@ pub(crate) async fn prepare(
 }
 
 /// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
-pub(crate) fn start(
-    node: &mut Node,
+pub(super) fn start(
+    node: Node,
+    name: String,
     prepared: PreparedReplica,
     profile: Profile,
     hang_timeout: Duration,
-    directory: Option<PeerDirectory>,
-) {
-    let parts = prepared.into_parts(
-        node,
-        ReplicaId::REGISTRY,
-        profile.listed.clone(),
-        replica::TIMEOUT,
-    );
+    peers: Option<(AgreedPeers, mpsc::Receiver<Infallible>)>,
+) -> ReplicatedNode {
+    let (coordination, requests) = mpsc::unbounded_channel();
+    let (publisher, published) = Publisher::new(&node.runtime, coordination.clone());
+    node.runtime
+        .attach(Box::new(Coordination::new(requests, publisher)));
+    let (queue, voters) = (coordination.clone(), profile.listed.clone());
+    let parts = prepared.into_parts(node.runtime.me().0, queue, None, voters, replica::TIMEOUT);
     let Parts {
         handle,
         hosted,
@@ -90,25 +96,41 @@ pub(crate) fn start(
         registry: registry.expect("the state is a registry"),
         nonce: host::unique(),
         since_1970: host::since_1970(),
-        listening_time: directory
-            .as_ref()
-            .map_or(Duration::ZERO, |it| it.listening_time(profile.listed.len())),
+        listening_time: peers.as_ref().map_or(Duration::ZERO, |(peers, _)| {
+            peers.listening_time(profile.listed.len())
+        }),
         hang_timeout,
         profile,
     };
-    node.coordinate(CoordinationRequest::Start(hosted, Box::new(start)));
-    let key_changes = directory.map(|directory| {
-        let (sender, changes) = mpsc::channel(1);
-        // The task's clone of the node lacks the handle, because the task must not keep itself
-        // alive.
-        host::spawn(directory.run(node.clone(), changes));
-        sender
-    });
-    node.cluster = Some(Arc::new(Handle {
+    // If the node has ended, the program's first call finds out.
+    let _ = coordination.send(CoordinationRequest::Start(hosted, Box::new(start)));
+    let (key_sender, key_changes) = mpsc::channel(1);
+    if let Some((peers, handles)) = peers {
+        host::spawn(peers.run(Channels {
+            node: node.runtime.clone(),
+            coordination: coordination.clone(),
+            view: published.view.clone(),
+            key_changes,
+            handles,
+        }));
+    }
+    let cluster = Handle {
         registry: handle,
         candidacies: Candidacies::default(),
-        key_changes,
-    }));
+        name,
+        key_changes: key_sender,
+    };
+    ReplicatedNode {
+        node,
+        cluster: Arc::new(cluster),
+        published,
+        coordination,
+        replicas: Arc::default(),
+        #[cfg(feature = "admin")]
+        admin: None,
+        heartbeat: Heartbeat::default(),
+        span: tracing::Span::current(),
+    }
 }
 
 impl Handle {
@@ -126,7 +148,7 @@ impl Handle {
     /// Makes this node a candidate for a leadership or an assignment.
     fn become_candidate(
         &self,
-        node: &Node,
+        node: &ReplicatedNode,
         group: String,
         candidacy_request: Candidacy,
         grace: Duration,
@@ -169,17 +191,12 @@ impl Handle {
     }
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Waits until the program can see the effects of all earlier requests.
     pub(crate) async fn flush(&self) {
         let (sender, flushed) = oneshot::channel();
         self.coordinate(CoordinationRequest::Flush(sender));
         // The event loop answers by dropping the sender.
         let _ = flushed.await;
-    }
-
-    /// Returns the handle to the cluster, which a node from a corosync.conf lacks.
-    pub(crate) fn cluster(&self) -> Result<&Handle, Refusal> {
-        self.cluster.as_deref().ok_or(Refusal::FromConf)
     }
 }

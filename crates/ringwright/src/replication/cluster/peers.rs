@@ -1,4 +1,4 @@
-//! The methods of [`Node`] that manage the cluster's nodes: founding a cluster, watching its members, adding and removing peers, and
+//! The methods of [`ReplicatedNode`] that manage the cluster's nodes: founding a cluster, watching its members, adding and removing peers, and
 //! changing the key.
 //!
 //! Changes of the peers are commands to the replicated registry.
@@ -16,18 +16,18 @@ use tokio::time::{Instant, timeout};
 
 use super::DATA_MAX;
 use super::error::ClusterError;
-use super::view::Members;
-use crate::Node;
+use super::view::Peers;
 use crate::address::Address;
-use crate::error::{Refusal, Waiting};
-use crate::replica::TIMEOUT;
+use crate::replication::ReplicatedNode;
+use crate::replication::error::{Refusal, Waiting};
+use crate::replication::replica::TIMEOUT;
 use crate::secret::Secret;
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Withdraws the request to found the cluster when [`Node::found`] returns or its future is dropped.
-struct FoundingRequest<'a>(&'a Node);
+/// Withdraws the request to found the cluster when [`ReplicatedNode::found`] returns or its future is dropped.
+struct FoundingRequest<'a>(&'a ReplicatedNode);
 
 impl Drop for FoundingRequest<'_> {
     fn drop(&mut self) {
@@ -35,7 +35,7 @@ impl Drop for FoundingRequest<'_> {
     }
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Founds a new cluster of the peers in this node's list, all of which must be running with empty directories.
     ///
     /// This call is needed for nodes with [`Builder::found_on_request`](crate::Builder::found_on_request), and for a node that
@@ -51,7 +51,7 @@ impl Node {
     /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
     /// minute, with the peers that are missing.
     pub async fn found(&self) -> Result<(), ClusterError> {
-        let cluster = self.cluster()?;
+        let cluster = &self.cluster;
         let has_cluster = self.runtime.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
@@ -88,19 +88,11 @@ impl Node {
         }
     }
 
-    /// Returns a channel that shows the present nodes with their data, the agreed peers, and whether there is a quorum. Cancel safe.
-    ///
-    /// # Errors
-    ///
-    /// Only a node from a corosync.conf fails, with [`ClusterError::Ended`] if it can't start.
-    pub async fn watch_members(&self) -> Result<watch::Receiver<Members>, ClusterError> {
-        if self.cluster.is_none() {
-            self.runtime
-                .until(|_| true)
-                .await
-                .map_err(ClusterError::of_node)?;
-        }
-        Ok(self.published.members.clone())
+    /// Returns a channel that shows the agreed peers, the voters, and the present nodes with their
+    /// data. It closes when the node ends.
+    #[must_use]
+    pub fn watch_peers(&self) -> watch::Receiver<Peers> {
+        self.published.members.clone()
     }
 
     /// Replaces this node's [data](crate::Builder::data). The members see it soon afterwards. Once
@@ -113,7 +105,7 @@ impl Node {
         if data.len() > DATA_MAX {
             return Err(Refusal::DataTooLong.into());
         }
-        self.cluster()?.check()?;
+        self.cluster.check()?;
         self.coordinate(ClusterInput::Data(data).into());
         self.flush().await;
         Ok(())
@@ -124,8 +116,8 @@ impl Node {
     ///
     /// Start the new node before or after this call, with all peers in its list. It only gets its
     /// vote once it runs, so a wrong address can't cost the cluster its majority. If the node is
-    /// already among [`Members::present`], this call waits until it votes. Otherwise the call
-    /// returns at once, and [`Members::voters`] shows when the node votes. Don't rely on the new
+    /// already among [`Peers::present`], this call waits until it votes. Otherwise the call
+    /// returns at once, and [`Peers::voters`] shows when the node votes. Don't rely on the new
     /// node's disk until the node votes.
     ///
     /// The new node has to declare each stored replica that this node has declared, and catch up
@@ -142,8 +134,7 @@ impl Node {
     /// the replicas haven't applied it after a minute.
     pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
         let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
-        self.cluster()?;
-        let peers = self.published.members.borrow().peers.clone();
+        let peers = self.published.members.borrow().addresses.clone();
         for other in peers
             .values()
             .filter_map(|it| Address::from(it).parse().ok())
@@ -165,8 +156,9 @@ impl Node {
         }
         self.change_peers(PeerChange::Add(id, place.to_string()))
             .await?;
-        let is_done = |it: &Members| {
-            it.voters.contains(&id) || it.peers.contains_key(&id) && !it.present.contains_key(&id)
+        let is_done = |it: &Peers| {
+            it.voters.contains(&id)
+                || it.addresses.contains_key(&id) && !it.present.contains_key(&id)
         };
         self.await_change(id, true, |members, _| is_done(members))
             .await
@@ -178,7 +170,7 @@ impl Node {
     /// The call waits until the remaining voters have every replica that this node has declared.
     ///
     /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
-    /// key](Node::change_key) to lock it out.
+    /// key](ReplicatedNode::change_key) to lock it out.
     ///
     /// If the future is dropped or times out, the peer is removed completely or not at all, and
     /// never after a later change of the peers. The call may be repeated.
@@ -186,14 +178,14 @@ impl Node {
     /// # Errors
     ///
     /// [`Refusal::Needed`] unless, within 5 s, a majority of the other voters is
-    /// [healthy](crate::replica::Status::healthy_voters) in every replica. [`Refusal::OnlyCopy`] if
+    /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica. [`Refusal::OnlyCopy`] if
     /// a replica that this node hasn't declared needs the peer's disk. Otherwise as
-    /// [`Node::add_peer`].
+    /// [`ReplicatedNode::add_peer`].
     pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
         self.change_peers(PeerChange::Remove(id)).await?;
         self.await_change(id, false, |members, view| {
             members.has_majority
-                && !members.peers.contains_key(&id)
+                && !members.addresses.contains_key(&id)
                 && view.registry.staying_voters().is_subset(&members.voters)
         })
         .await
@@ -201,7 +193,7 @@ impl Node {
 
     /// Commits a change of the peers, bound to the state on which it was checked.
     pub(super) async fn change_peers(&self, change: PeerChange) -> Result<(), ClusterError> {
-        let (cluster, deadline) = (self.cluster()?, Instant::now() + TIMEOUT);
+        let (cluster, deadline) = (&self.cluster, Instant::now() + TIMEOUT);
         loop {
             let barrier = cluster.registry.barrier().await;
             barrier.map_err(ClusterError::of_registry)?;
@@ -239,7 +231,7 @@ impl Node {
         id: u32,
         is_removed: bool,
     ) -> Result<(), ClusterError> {
-        let cluster = self.cluster()?;
+        let cluster = &self.cluster;
         // A voter that was killed or paused a moment ago still counts as healthy, so the voters
         // have to store a new entry. Releasing no token changes nothing else.
         let probe = cluster.apply(Command::Release(BTreeSet::new())).await;
@@ -276,7 +268,7 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// As [`Node::add_peer`] and [`Node::remove_peer`]. The new peer stays if the old peer can't be removed.
+    /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. The new peer stays if the old peer can't be removed.
     pub async fn replace_peer(
         &self,
         old: u32,
@@ -297,9 +289,9 @@ impl Node {
         &self,
         id: u32,
         votes: bool,
-        is_done: impl Fn(&Members, &View) -> bool,
+        is_done: impl Fn(&Peers, &View) -> bool,
     ) -> Result<(), ClusterError> {
-        let cluster = self.cluster()?;
+        let cluster = &self.cluster;
         let applied = async {
             let mut members = self.published.members.clone();
             let is_voter = members
@@ -340,7 +332,7 @@ impl Node {
     }
 
     /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
-    /// and refuse the old key, when all voters and all other members have the new key. [`Members::other_keys`] lists the nodes that are
+    /// and refuse the old key, when all voters and all other members have the new key. [`Peers::other_keys`] lists the nodes that are
     /// still missing.
     ///
     /// Until then, a later call replaces an earlier call, and a call with the old key rolls the change back. If the node may restart before
@@ -350,14 +342,14 @@ impl Node {
     ///
     /// # Errors
     ///
-    /// [`Refusal::KeyTooShort`], [`Refusal::FromConf`]; [`ClusterError::Ended`] if the node has
+    /// [`Refusal::KeyTooShort`]; [`ClusterError::Ended`] if the node has
     /// ended.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
-        let (secret, cluster) = (Secret::new(secret.as_ref()), self.cluster()?);
-        let changes = cluster.key_changes.as_ref().ok_or(Refusal::FromConf)?;
+        let key = Secret::new(secret.as_ref()).credentials(&self.cluster.name);
+        let key = key.map_err(|why| Refusal::KeyTooShort(why.0))?;
         let (reply, answer) = oneshot::channel();
         // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
-        let _ = changes.send((secret, reply)).await;
-        Ok(answer.await.map_err(|_| cluster.ended())??)
+        let _ = self.cluster.key_changes.send((key, reply)).await;
+        answer.await.map_err(|_| self.cluster.ended())
     }
 }

@@ -10,14 +10,14 @@ use std::time::Duration;
 use ringwright_node::unstable::coordination::{ClusterInput, Output, View};
 use ringwright_replica::cluster::{Loss, Registry};
 use ringwright_runtime::clock::Clock;
-use ringwright_runtime::{NodeHandle, host, observer, watch};
+use ringwright_runtime::{NodeHandle, host, watch};
 use tokio::sync::mpsc;
 use tracing::{error, info, warn};
 
 use super::guard::{Ownership, Ownerships, Phase};
-use super::view::Members;
-use crate::CoordinationRequest;
-use crate::error::list;
+use super::view::Peers;
+use crate::replication::coordination::Request as CoordinationRequest;
+use crate::replication::error::list;
 
 /// The program's ends of the publisher's channels. They close when the cluster ends.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ pub(crate) struct PublishedChannels {
     /// The last registry, while the node is quorate.
     pub(super) registry: watch::Receiver<Option<Arc<Registry>>>,
     /// The present nodes, the peers and the quorum.
-    pub(super) members: watch::Receiver<Members>,
+    pub(super) members: watch::Receiver<Peers>,
     /// The leaderships and items that this node owns.
     pub(super) ownerships: watch::Receiver<Ownerships>,
 }
@@ -46,9 +46,8 @@ pub(crate) struct Publisher {
     compared: BTreeSet<(u64, bool)>,
     /// A copy of the ownerships with the changes of this turn, if there are any. It is published at the end of the turn.
     changed_ownerships: Option<Ownerships>,
-    /// The quorum and the members of the last synchronised ring; `None` if the registry decides on
-    /// quorum.
-    votequorum: Option<(bool, BTreeSet<u32>)>,
+    /// True while the node has quorum with at most half of the voters.
+    has_only_quorum: bool,
     /// The length of the lease that was last written to the metrics.
     lease: Duration,
     /// When this process's lease ends, as the time since the start of `clock`.
@@ -58,7 +57,7 @@ pub(crate) struct Publisher {
     /// See [`PublishedChannels::registry`].
     registry: watch::Sender<Option<Arc<Registry>>>,
     /// See [`PublishedChannels::members`].
-    members: watch::Sender<Members>,
+    members: watch::Sender<Peers>,
     /// See [`PublishedChannels::ownerships`].
     ownerships: watch::Sender<Ownerships>,
 }
@@ -73,7 +72,7 @@ impl Drop for Publisher {
         }
         self.registry.send_replace(None);
         self.members.send_modify(|members| {
-            (members.is_quorate, members.has_majority) = (false, false);
+            members.has_majority = false;
             members.present.clear();
         });
     }
@@ -91,7 +90,7 @@ impl Publisher {
             key: 0,
             compared: BTreeSet::new(),
             changed_ownerships: None,
-            votequorum: None,
+            has_only_quorum: false,
             lease: Duration::ZERO,
             until: watch::Sender::new(Duration::ZERO),
             view: watch::Sender::default(),
@@ -195,53 +194,29 @@ impl Publisher {
             metrics::gauge!("ringwright_ownerships", "node" => self.me.to_string()).set(count);
             self.ownerships.send_replace(ownerships);
         }
-        if self.update_votequorum(node) {
-            self.publish_members();
-        }
-    }
-
-    /// Notes the quorum and the members of the ring, unless the registry decides on quorum. Returns
-    /// true if they have changed.
-    fn update_votequorum(&mut self, node: &ringwright_node::unstable::Stack) -> bool {
-        // Until the new ring is synchronised, the quorum is still the quorum of the old ring.
-        if node.config().uses_registry_quorum() || !node.engine().is_synchronised() {
-            return false;
-        }
-        let members = node.engine().ring().members().iter().map(|id| id.0);
-        let is_same = self.votequorum.as_ref().is_some_and(|(is_quorate, known)| {
-            *is_quorate == node.is_quorate() && members.clone().eq(known.iter().copied())
-        });
-        if !is_same {
-            self.votequorum = Some((node.is_quorate(), members.collect()));
-        }
-        !is_same
-    }
-
-    fn publish_members(&mut self) {
-        let (view, key) = (self.view.borrow(), self.key);
-        let mut members = match &self.votequorum {
-            Some((is_quorate, present)) => Members::new(self.me, *is_quorate, present, &view, key),
-            None => Members::new(self.me, view.is_quorate, &view.members, &view, key),
-        };
-        members.other_keys.remove(&self.me);
-        let is_half = |it: &Members| {
-            it.is_quorate && !it.has_majority && it.present.len() * 2 <= it.voters.len()
-        };
-        if is_half(&members) && !is_half(&self.members.borrow()) {
+        let peers = self.members.borrow();
+        let is_half = node.is_quorate()
+            && !peers.has_majority
+            && peers.present.len() * 2 <= peers.voters.len();
+        if !std::mem::replace(&mut self.has_only_quorum, is_half)
+            && is_half
+            && !node.config().uses_registry_quorum()
+        {
             warn!(
                 "this node has quorum, but no majority: resources run, while leaders, shards and replicas wait for the other nodes"
             );
         }
+    }
+
+    fn publish_members(&mut self) {
+        let (view, key) = (self.view.borrow(), self.key);
+        let mut members = Peers::new(self.me, &view, key);
+        members.other_keys.remove(&self.me);
         if self
             .members
             .send_if_modified(|known| std::mem::replace(known, members) != *known)
         {
-            let members = self.members.borrow();
-            members.record(self.me);
-            observer::tell(observer::Event::Members {
-                present: &members.present,
-                is_quorate: members.is_quorate,
-            });
+            self.members.borrow().record(self.me);
         }
     }
 
@@ -250,7 +225,10 @@ impl Publisher {
         if let Some(name) = view.replica_needing_earlier_disk(self.me)
             && self.view.borrow().replica_needing_earlier_disk(self.me) != Some(name)
         {
-            warn!("{}", crate::ReadinessError::NeedsEarlierDisk(name.into()));
+            warn!(
+                "{}",
+                crate::replication::ReadinessError::NeedsEarlierDisk(name.into())
+            );
         }
     }
 

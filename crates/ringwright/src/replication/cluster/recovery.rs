@@ -1,4 +1,4 @@
-//! [`Node::recover`], the one call by which an operator lets a cluster go on without disks that it
+//! [`ReplicatedNode::recover`], the one call by which an operator lets a cluster go on without disks that it
 //! needs.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,11 +8,11 @@ use ringwright_replica::cluster::PeerChange;
 use tokio::time::timeout;
 
 use super::error::ClusterError;
-use crate::Node;
-use crate::error::{Refusal, Waiting};
-use crate::replica::{ApplyError, TIMEOUT};
+use crate::replication::ReplicatedNode;
+use crate::replication::error::{Refusal, Waiting};
+use crate::replication::replica::{ApplyError, TIMEOUT};
 
-/// What [`Node::recover`] has done.
+/// What [`ReplicatedNode::recover`] has done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Recovered {
@@ -23,7 +23,7 @@ pub struct Recovered {
     pub given_up: BTreeSet<u32>,
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Lets the cluster go on with the disks that these nodes have now. **This may lose
     /// acknowledged commands, and if the missing nodes still run elsewhere, there may be two
     /// leaders.** Call it on one node when an operator asks for it, with all nodes that are
@@ -31,10 +31,10 @@ impl Node {
     ///
     /// * If the cluster has no majority, these nodes become its only peers.
     /// * Each declared replica without a majority goes on from the most complete log that is
-    ///   present, or from its [backup](crate::replica::Replication::restore) if no node has a log.
-    ///   It begins a new [epoch](crate::replica::Status::epoch).
+    ///   present, or from its [backup](crate::replication::replica::Replication::restore) if no node has a log.
+    ///   It begins a new [epoch](crate::replication::replica::Status::epoch).
     /// * A replica that isn't declared stops waiting for the disks of absent nodes, and for this
-    ///   node's [earlier disk](crate::ReadinessError::NeedsEarlierDisk). Its files are kept.
+    ///   node's [earlier disk](crate::replication::ReadinessError::NeedsEarlierDisk). Its files are kept.
     ///
     /// A cluster whose directories were all copied or moved needs this call too.
     ///
@@ -53,7 +53,7 @@ impl Node {
         &self,
         nodes: impl IntoIterator<Item = u32>,
     ) -> Result<Recovered, ClusterError> {
-        let (cluster, nodes): (_, BTreeSet<u32>) = (self.cluster()?, nodes.into_iter().collect());
+        let (cluster, nodes): (_, BTreeSet<u32>) = (&self.cluster, nodes.into_iter().collect());
         self.probe_majorities(&nodes).await?;
         let names = self.replicas_to_recover(nodes.clone()).await?;
         let mut recovered = Recovered::default();

@@ -1,40 +1,31 @@
-//! [`Members`], the summary of the cluster that a program can watch. The `Publisher` derives it from the coordinator's view.
+//! [`Peers`], the summary of the cluster that a program can watch. The `Publisher` derives it from the coordinator's view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::unstable::coordination::View;
 
-/// The nodes of a cluster, as one of them sees them; see [`Node::watch_members`](crate::Node::watch_members).
+/// The agreed peers of a cluster and their state, as one of them sees them; see [`ReplicatedNode::watch_peers`](crate::replication::ReplicatedNode::watch_peers).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Members {
-    /// True if the present nodes have quorum, by the rules of [`Builder::quorum`](crate::Builder::quorum) or of the corosync.conf.
-    /// Resources need quorum. On a node without such rules and without resources, this is the same as `has_majority`.
-    pub is_quorate: bool,
+pub struct Peers {
     /// True if a majority of the voters is present and has agreed on the cluster's state. Leaders, shards and replicas need a majority,
-    /// whatever the rules for quorum are. Both values stay as they are while the membership is changing.
+    /// whatever the rules for quorum are. The value stays as it is while the membership is changing.
     pub has_majority: bool,
     /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
     /// until a majority has stored it.
     pub present: BTreeMap<u32, Vec<u8>>,
     /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
-    pub peers: BTreeMap<u32, String>,
+    pub addresses: BTreeMap<u32, String>,
     /// The peers that vote. A peer is only listed while it has the data of every stored replica
     /// that this node has declared.
     pub voters: BTreeSet<u32>,
-    /// The present nodes whose newest key differs from this node's. A [change of the key](crate::Node::change_key) waits for them.
+    /// The present nodes whose newest key differs from this node's. A [change of the key](crate::replication::ReplicatedNode::change_key) waits for them.
     pub other_keys: BTreeSet<u32>,
 }
 
-impl Members {
-    pub(super) fn new(
-        me: u32,
-        is_quorate: bool,
-        present: &BTreeSet<u32>,
-        view: &View,
-        key: u32,
-    ) -> Self {
-        let registry = &view.registry;
+impl Peers {
+    pub(super) fn new(me: u32, view: &View, key: u32) -> Self {
+        let (registry, present) = (&view.registry, &view.members);
         let profiles: BTreeMap<_, _> = registry
             .running()
             .map(|(_, node, profile)| (node, profile))
@@ -56,10 +47,9 @@ impl Members {
         };
         let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
         Self {
-            is_quorate,
             has_majority: view.is_quorate,
             present: present.iter().map(data).collect(),
-            peers: registry
+            addresses: registry
                 .peers()
                 .iter()
                 .map(|(node, it)| (*node, it.address.clone()))
@@ -73,8 +63,6 @@ impl Members {
     pub(super) fn record(&self, me: u32) {
         let count = |len: usize| u32::try_from(len).unwrap_or(u32::MAX);
         for (name, value) in [
-            ("ringwright_quorate", self.is_quorate.into()),
-            ("ringwright_members", count(self.present.len())),
             ("ringwright_voters", count(self.voters.len())),
             (
                 "ringwright_members_with_another_key",

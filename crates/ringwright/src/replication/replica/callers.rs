@@ -9,7 +9,7 @@ use ringwright_replica::Answer;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::error::ApplyError;
-use crate::error::Waiting;
+use crate::replication::error::Waiting;
 
 /// The channel for the result of a call. The caller may have gone, so sending on it may fail.
 pub(super) type Reply<T> = oneshot::Sender<Result<T, ApplyError>>;

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use ringwright_replica::format::Unreadable;
 
-use crate::ClusterError;
-use crate::error::{Effect, Ended, Refusal, Waiting};
+use crate::error::Ended;
+use crate::replication::ClusterError;
+use crate::replication::error::{Effect, Refusal, Waiting};
 
 /// Returns the error for a file that another release of ringwright has written.
 pub(super) fn unreadable(path: &Path, why: Unreadable) -> io::Error {

@@ -13,7 +13,7 @@ use ringwright_replica::cluster::Registry;
 use ringwright_replica::{COMMAND_BYTES_MAX, Condition, Identity};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{BoxFuture, RequestError, watch};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::callers::{Caller, Callers};
@@ -26,7 +26,8 @@ use super::open;
 use super::remote::Remote;
 use super::state::{Applier, DynMachine, RegistryState};
 use super::worker::Worker;
-use crate::{ClusterError, CoordinationRequest, Node, Refusal};
+use crate::replication::coordination::Request as CoordinationRequest;
+use crate::replication::{ClusterError, Refusal, ReplicatedNode};
 
 /// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
 /// least 1 KiB, so at most 4,096 commands are in flight.
@@ -85,7 +86,7 @@ impl PreparedReplica {
     /// Starts one of the program's replicas. Its state lives on the caller's runtime.
     pub(super) async fn start(
         self,
-        node: Node,
+        node: ReplicatedNode,
         timeout: Duration,
     ) -> Result<Arc<Handle>, OpenError> {
         static LAST_ID: AtomicU64 = AtomicU64::new(ReplicaId::REGISTRY.0);
@@ -97,7 +98,13 @@ impl PreparedReplica {
             hosted,
             open,
             ..
-        } = self.into_parts(&node, id, voters, timeout);
+        } = self.into_parts(
+            node.runtime.me().0,
+            node.coordination.clone(),
+            Some((&node, id)),
+            voters,
+            timeout,
+        );
         let input = Input::Open(
             id,
             Box::new(Open {
@@ -130,19 +137,23 @@ impl PreparedReplica {
         }
     }
 
-    /// Splits the replica into its parts. A replica of the program also gets a task that owns its state.
+    /// Splits the replica into its parts. A replica of the `program` has an id, and gets a task that owns its state.
     pub(crate) fn into_parts(
         self,
-        node: &Node,
-        id: ReplicaId,
+        me: u32,
+        queue: mpsc::UnboundedSender<CoordinationRequest>,
+        program: Option<(&ReplicatedNode, ReplicaId)>,
         voters: BTreeSet<u32>,
         timeout: Duration,
     ) -> Parts {
         let description = self.description();
         let (name, opened) = (self.name, self.opened);
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
-        let config = opened.config(node.me(), voters);
-        let (queue, meters) = (node.coordination.clone(), Arc::default());
+        let config = opened.config(me, voters);
+        let (id, meters) = (
+            program.map_or(ReplicaId::REGISTRY, |(_, id)| id),
+            Arc::default(),
+        );
         let mailbox = Mailbox { id, queue, meters };
         let (callers, changes) = (Callers::default(), watch::Sender::default());
         let handle = Handle {
@@ -159,9 +170,7 @@ impl PreparedReplica {
             timeout,
         };
         let (mut registry, mut worker) = (None, None);
-        if id == ReplicaId::REGISTRY {
-            registry = Some(Registry::clone(&opened.state.as_type::<RegistryState>().0));
-        } else {
+        if let Some((node, _)) = program {
             let applier = Applier::new(opened.state, opened.stored);
             worker = Some(Worker::spawn(
                 node,
@@ -170,6 +179,8 @@ impl PreparedReplica {
                 callers.clone(),
                 history,
             ));
+        } else {
+            registry = Some(Registry::clone(&opened.state.as_type::<RegistryState>().0));
         }
         let ends = HandleChannels {
             changes,
@@ -181,7 +192,10 @@ impl PreparedReplica {
         let files = Files::new(
             shown.clone(),
             mailbox.clone(),
-            node.replicas.threads_for(id),
+            // The cluster's own writes never wait behind the writes of the program's replicas.
+            program
+                .map(|(node, _)| node.replicas.threads.clone())
+                .unwrap_or_default(),
             opened.file,
             whole,
             opened.snapshots,
@@ -218,7 +232,7 @@ pub(crate) struct Handle {
 
     /// Keeps the node running; `None` until the replica is open, and for the registry, whose handle
     /// belongs to the node.
-    node: Option<Node>,
+    node: Option<ReplicatedNode>,
     /// The permits for commands in flight, one for each KiB of [`IN_FLIGHT_KIB_MAX`].
     in_flight: Arc<Semaphore>,
     /// When each command that waits for a permit began to wait, oldest first. A command that has stopped waiting has dropped its time.

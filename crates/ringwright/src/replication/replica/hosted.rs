@@ -29,7 +29,8 @@ use super::open;
 use super::state::RegistryState;
 use super::threads::SnapshotJobs;
 use super::worker::Work;
-use crate::error::{Ended, Refusal, Waiting, list};
+use crate::error::Ended;
+use crate::replication::error::{Refusal, Waiting, list};
 
 /// A call that is waiting for the sans-IO node, which knows it only by its number.
 enum Call {

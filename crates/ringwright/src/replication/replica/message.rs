@@ -116,7 +116,7 @@ pub(crate) struct Mailbox {
     /// The replica that gets the messages.
     pub(super) id: ReplicaId,
     /// The event loop's queue.
-    pub(super) queue: mpsc::UnboundedSender<crate::CoordinationRequest>,
+    pub(super) queue: mpsc::UnboundedSender<crate::replication::coordination::Request>,
     /// The replica's measurements, which all senders add to.
     pub(super) meters: Arc<Meters>,
 }

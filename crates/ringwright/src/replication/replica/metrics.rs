@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use ringwright_replica::{LogCondition, NotReady, Status};
@@ -275,7 +276,7 @@ fn figures(status: &Status) -> [(&'static str, &'static str, u64); 14] {
         ),
         (
             "differing_members",
-            "Members on which a command has had another effect.",
+            "Peers on which a command has had another effect.",
             status.differences.len() as u64,
         ),
         (

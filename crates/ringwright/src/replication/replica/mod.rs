@@ -1,7 +1,7 @@
 //! Replicated state: a state machine that is the same on every node, and that loses no acknowledged command while a majority of the disks
 //! survives.
 //!
-//! Implement [`State`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`Node::replica`],
+//! Implement [`State`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`ReplicatedNode::replica`],
 //! which has an example.
 
 mod backup;
@@ -23,27 +23,22 @@ mod state;
 mod threads;
 mod worker;
 
-use std::fmt;
 use std::future::IntoFuture;
-use std::io;
 use std::marker::PhantomData;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use ringwright_replica::Condition;
-pub use ringwright_replica::{
-    CommandExcerpt, Failure, LogCondition, NotReady, ParseRequestIdError, RequestId, Status,
-    UnavailabilityReason,
-};
+pub(super) use ringwright_replica::{NotReady, RequestId, Status, UnavailabilityReason};
 use ringwright_runtime::{BoxFuture, host, observer, watch};
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
-pub use crate::error::Waiting;
-use crate::{LeaseGuard, Node};
+use crate::replication::{LeaseGuard, ReplicatedNode};
 pub use changes::{Change, Changes};
 pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
@@ -64,7 +59,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The default of [`Replication::history`].
 const HISTORY_BYTES: usize = 4 << 20;
 
-/// The settings of a replica; see [`Node::replica`]. Await this value to start the replica.
+/// The settings of a replica; see [`ReplicatedNode::replica`]. Await this value to start the replica.
 #[must_use]
 #[derive(Debug)]
 pub struct Replication<S> {
@@ -78,7 +73,7 @@ pub struct Replication<S> {
 #[derive(Debug)]
 struct Settings {
     /// The node on whose ring the replica runs.
-    node: Node,
+    node: ReplicatedNode,
     /// The replica's name, which is the same on all nodes.
     name: String,
     /// True if the program has asked for a replica without files.
@@ -101,14 +96,13 @@ impl Settings {
     ) -> BoxFuture<'static, Result<Arc<Handle>, OpenError>> {
         let span = self.node.span.clone();
         let start = async move {
-            self.node.cluster().map_err(OpenError::Refused)?;
             let directory = match self.node.runtime.directory() {
                 _ if self.in_memory => None,
                 Some(directory) => Some(directory.to_owned()),
                 None => return Err(OpenError::NoDirectory),
             };
             if self.node.replicas.is_running(&self.name) {
-                return Err(OpenError::Refused(crate::Refusal::AlreadyOpen));
+                return Err(OpenError::Refused(crate::replication::Refusal::AlreadyOpen));
             }
             let mut prepared = prepare(state, &self.name, directory, self.backup).await?;
             prepared.history_bytes = self.history_bytes;
@@ -119,16 +113,16 @@ impl Settings {
     }
 }
 
-impl Node {
+impl ReplicatedNode {
     /// Declares the replicated state called `name`, and starts this node's replica of it.
     ///
     /// Declare each replica once, right after the node's start, and on every node. It has the
     /// cluster's voters, and runs until the node ends. If a later release no longer declares it,
     /// its files are kept, and the cluster [keeps the
-    /// disks](crate::ReadinessError::NeedsEarlierDisk) that it needs.
+    /// disks](crate::replication::ReadinessError::NeedsEarlierDisk) that it needs.
     ///
     /// ```
-    /// use ringwright::State;
+    /// use ringwright::replication::State;
     /// use serde::{Deserialize, Serialize};
     ///
     /// #[derive(Default, Serialize, Deserialize)]
@@ -143,7 +137,7 @@ impl Node {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
-    /// # let node = ringwright::Node::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
+    /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// // Without `in_memory`, the replica is stored in the node's directory.
     /// let counter = node.replica("hits", Counter::default()).in_memory().await?;
     /// assert_eq!(counter.apply(2).await?, 2); // Returns once a majority has the command.
@@ -236,7 +230,7 @@ impl<S: Machine> IntoFuture for Replication<S> {
     }
 }
 
-/// A handle to this node's replica; see [`Node::replica`], which has an example. Clones refer to
+/// A handle to this node's replica; see [`ReplicatedNode::replica`], which has an example. Clones refer to
 /// the same replica, which runs until its node ends, even without a handle.
 pub struct Replica<S: Machine>(Arc<Handle>, PhantomData<fn() -> S>);
 
@@ -460,7 +454,7 @@ impl<S: Machine> Replica<S> {
         self.0.status().await
     }
 
-    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`Node::metrics`] covers all replicas
+    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`ReplicatedNode::metrics`] covers all replicas
     /// on one page. Cancel safe.
     ///
     /// # Errors

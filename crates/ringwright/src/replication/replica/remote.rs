@@ -6,7 +6,6 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use ringwright_node::unstable::coordination::ReplicaId;
 use ringwright_replica::Status;
 use ringwright_runtime::BoxFuture;
 use tokio::sync::oneshot;
@@ -35,15 +34,6 @@ impl std::fmt::Debug for Replicas {
 impl Replicas {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Remote>> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the threads for a replica. The cluster's own writes never wait behind the writes of the program's replicas.
-    pub(super) fn threads_for(&self, id: ReplicaId) -> Threads {
-        if id == ReplicaId::REGISTRY {
-            Threads::default()
-        } else {
-            self.threads.clone()
-        }
     }
 
     /// Returns true if the program has declared a replica of this name, and it hasn't failed.

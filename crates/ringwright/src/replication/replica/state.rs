@@ -96,7 +96,7 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// #[derive(Serialize, Deserialize)]
     /// enum Command { SwitchOn(Duration), Expire }
     ///
-    /// impl ringwright::State for Lamp {
+    /// impl ringwright::replication::State for Lamp {
     ///     type Command = Command;
     ///     type Reply = ();
     ///
@@ -314,7 +314,7 @@ pub trait Checkpoint: Send + 'static {
     }
 }
 
-/// Wraps a [`Storage`], so that it can be passed to [`Node::replica`](crate::Node::replica).
+/// Wraps a [`Storage`], so that it can be passed to [`ReplicatedNode::replica`](crate::replication::ReplicatedNode::replica).
 #[derive(Debug)]
 pub struct WithStorage<S>(pub S);
 

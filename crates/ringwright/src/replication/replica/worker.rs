@@ -16,8 +16,8 @@ use super::jobs::{Comparison, Snapshot, SnapshotLoad};
 use super::message::{JobResult, Mailbox, Message, Query};
 use super::state::{Applier, DynMachine};
 use super::threads::{FileJob, SnapshotJobs};
-use crate::Node;
 use crate::error::Ended;
+use crate::replication::ReplicatedNode;
 
 /// Work for the task, which does it in order. The queue is bounded in practice: the node sends only one batch, snapshot and load at a time,
 /// and each query has a waiting caller.
@@ -119,7 +119,7 @@ impl Drop for Worker {
 impl Worker {
     /// Starts the task on the caller's runtime. Returns the queue of its work.
     pub(super) fn spawn(
-        node: &Node,
+        node: &ReplicatedNode,
         applier: Applier,
         mailbox: Mailbox,
         callers: Callers,

@@ -9,9 +9,11 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use measure::{Ask, Failure, VALUE};
-use ringwright::{Node, Replica, State};
+use ringwright::Node;
+use ringwright::replication::{Replica, State};
 use serde::{Deserialize, Serialize};
+
+use measure::{Ask, Failure, VALUE};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Map(HashMap<String, String>);
@@ -45,7 +47,7 @@ async fn main() -> Result<(), Failure> {
     let peers = [1, 2, 3].map(|id| (u32::from(id), IpAddr::from([127, 0, 77, id])));
     let mut maps = Vec::new();
     for (me, _) in peers {
-        let node = Node::builder(me).peers(peers).key([7; 32]).start().await?;
+        let node = Node::builder(me).replication().peers(peers).key([7; 32]).start().await?;
         let mut map = node.replica("map", Map::default()).read_leases().in_memory();
         if let [directory] = directory {
             map = map.store(format!("{directory}/{me}"));

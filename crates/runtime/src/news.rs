@@ -1,0 +1,69 @@
+//! Shows the node's promised events to its handles: the present members and placement.
+
+#[cfg(feature = "resources")]
+use ringwright_node::Placement;
+use ringwright_node::{Event, Members};
+
+use crate::{observer, watch};
+
+/// The handles' ends of the channels. They close when the node ends.
+#[derive(Clone, Debug)]
+pub struct News {
+    /// The last [`Event::Members`].
+    pub members: watch::Receiver<Members>,
+    /// The last [`Event::Placement`].
+    #[cfg(feature = "resources")]
+    pub placement: watch::Receiver<Placement>,
+}
+
+/// The loop's ends of the channels.
+#[derive(Debug, Default)]
+pub(crate) struct Publisher {
+    /// See [`News::members`].
+    members: watch::Sender<Members>,
+    /// See [`News::placement`].
+    #[cfg(feature = "resources")]
+    pub(crate) placement: watch::Sender<Placement>,
+}
+
+impl Publisher {
+    pub(crate) fn subscribe(&self) -> News {
+        News {
+            members: self.members.subscribe(),
+            #[cfg(feature = "resources")]
+            placement: self.placement.subscribe(),
+        }
+    }
+
+    /// Publishes an event of node `me`.
+    pub(crate) fn publish(&self, me: u32, event: &Event) {
+        match event {
+            Event::Members(members) => {
+                let count = u32::try_from(members.present.len()).unwrap_or(u32::MAX);
+                metrics::gauge!("ringwright_members", "node" => me.to_string()).set(count);
+                metrics::gauge!("ringwright_quorate", "node" => me.to_string())
+                    .set(u8::from(members.is_quorate));
+                observer::tell(observer::Event::Members(members));
+                self.members.send_replace(members.clone());
+            }
+            #[cfg(feature = "resources")]
+            Event::Placement(placement) => _ = self.placement.send_replace(placement.clone()),
+            _ => {}
+        }
+    }
+}
+
+/// The node has ended, or its thread has panicked, so it is in no ring and sees no resource run.
+impl Drop for Publisher {
+    fn drop(&mut self) {
+        self.members.send_replace(Members::default());
+        #[cfg(feature = "resources")]
+        self.placement.send_modify(|placement| {
+            placement
+                .resources
+                .values_mut()
+                .for_each(|node| *node = None);
+            placement.standby.clear();
+        });
+    }
+}
