@@ -1,8 +1,9 @@
 //! A cluster node on `std` alone, which keeps a worker running on one of its nodes:
 //! `std_udp ID KEY_FILE STATE_FILE ADDRESS:PORT...`, with the addresses of nodes 1, 2, ...
 //!
-//! The key file has 256 random bytes, as from `corosync-keygen`, so some of the nodes may run
-//! corosync. Type `standby`, `online`, `why` or `leave`; any other line is sent to all nodes.
+//! The key file has the secret, which nodes of the crate `ringwright` may share. A file named
+//! `authkey` is corosync's key instead, so the other nodes may run corosync. Type `standby`,
+//! `online`, `why` or `leave`; any other line is sent to all nodes.
 #![allow(clippy::disallowed_methods, reason = "a real node reads a real clock")]
 
 use std::error::Error;
@@ -44,9 +45,13 @@ fn main() -> Result<(), Box<dyn Error>> {
         .map(|it| it.parse())
         .collect::<Result<_, _>>()?;
     let config = Config::new(me, (1..).zip(peers.clone()))
-        .corosync_key(fs::read(key)?)
         .group("chat")
         .resource(Resource::leased("worker"));
+    let config = if key.ends_with("authkey") {
+        config.corosync_key(fs::read(key)?)
+    } else {
+        config.key(fs::read(key)?)
+    };
     let stored = fs::exists(state)?.then(|| fs::read(state)).transpose()?;
     let mut seed = [0; 32];
     getrandom::fill(&mut seed)?;

@@ -9,9 +9,10 @@ use core::time::Duration;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{self as totem, NodeId};
 
-use crate::knet::{self, Credentials, Key, Suite};
+use crate::knet;
 use crate::links::LinkSettings;
 use crate::quorum::{self, Quorum};
+use crate::secret::Secret;
 
 /// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't forbid fragmentation, so the node can't
 /// search for the path's MTU.
@@ -26,8 +27,10 @@ pub struct Config {
     pub(crate) me: u32,
     /// The id and the address of each node.
     pub(crate) peers: Vec<(u32, SocketAddr)>,
-    /// The key of the links, or why there is none.
-    key: Result<Key, String>,
+    /// See [`Config::key`] and [`Config::corosync_key`].
+    secret: Option<Secret>,
+    /// See [`Config::cluster_name`].
+    name: String,
     /// See [`Config::quorum`].
     pub(crate) quorum: Option<Quorum>,
     /// The token timeout, if it was set.
@@ -76,7 +79,8 @@ impl Config {
         Self {
             me,
             peers: peers.into_iter().collect(),
-            key: Err("the node has no key: give all nodes the same with `key`".into()),
+            secret: None,
+            name: String::new(),
             quorum: None,
             timing: TimingKeys::default(),
             group: None,
@@ -88,12 +92,10 @@ impl Config {
 
     /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
     /// bytes. Whoever has the secret can read and change everything. A node needs either this key or [`Config::corosync_key`].
+    ///
+    /// Nodes of the crate `ringwright` with the same secret join the same cluster, unless they have replication.
     pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
-        let secret = secret.as_ref();
-        self.key = match secret.len() {
-            len @ ..16 => Err(format!("the key has {len} bytes, and needs at least 16")),
-            _ => Ok(Key::derive(secret, b"ringwright-node")),
-        };
+        self.secret = Some(Secret::new(secret.as_ref()));
         self
     }
 
@@ -104,7 +106,15 @@ impl Config {
     /// [`Config::quorum`]. The corosync nodes vote, and their programs can join the [group](Config::group), but they run none of this
     /// node's resources.
     pub fn corosync_key(mut self, authkey: impl AsRef<[u8]>) -> Self {
-        self.key = Key::new(authkey.as_ref()).map_err(|why| why.to_string());
+        self.secret = Some(Secret::authkey(authkey.as_ref()));
+        self
+    }
+
+    /// Sets the cluster's name. Nodes with different names ignore each other, even if they have the
+    /// same [key](Config::key). A [key of corosync](Config::corosync_key) ignores the name.
+    /// Default: empty.
+    pub fn cluster_name(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
         self
     }
 
@@ -178,11 +188,13 @@ impl Config {
         for (id, address) in self.peers.iter().filter(|(id, _)| *id != self.me) {
             paths = paths.with_path(NodeId(*id), 0, *address);
         }
-        let (suite, key) = (
-            Suite::SECAUTH,
-            self.key.clone().map_err(StartError::Invalid)?,
-        );
-        Ok(LinkSettings::new(paths, Some(Credentials { suite, key })))
+        let secret = self.secret.as_ref().ok_or_else(|| {
+            StartError::invalid("the node has no key: give all nodes the same with `key`")
+        })?;
+        let credentials = secret
+            .credentials(&self.name)
+            .map_err(StartError::invalid)?;
+        Ok(LinkSettings::new(paths, Some(credentials)))
     }
 
     /// Checks the peers, and returns their ids.

@@ -7,8 +7,8 @@
 //! 3. Pass what has happened to [`Node::handle_input`], as an [`Input`].
 //!
 //! The node encrypts and authenticates its datagrams itself. Two nodes that get the same seed and inputs return the same outputs. With
-//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and replicas. All nodes of a cluster have to use
-//! the same crate, except in [a ring of corosync nodes](Config::corosync_key).
+//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and replicas. A cluster may mix the nodes of both crates,
+//! and a node can also join [a ring of corosync nodes](Config::corosync_key).
 //!
 //! # A complete program on `std`
 //!
@@ -40,6 +40,7 @@ mod node;
 mod quorum;
 #[cfg(feature = "resources")]
 mod resources;
+mod secret;
 mod stack;
 mod stored;
 #[doc(hidden)]

@@ -12,6 +12,7 @@ pub use crate::links::{LinkSettings, Links};
 pub use crate::node::Setup;
 #[cfg(feature = "resources")]
 pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
+pub use crate::secret::Secret;
 pub use crate::stack::{Cmap, Contact, Effect, Member, MemberState, Request, Stack, manager};
 
 /// Replicas, leaders and shards.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use ringwright_map::VecMap;
 use ringwright_node::Quorum;
 use ringwright_node::unstable::knet::{Credentials, NODES_MAX};
-use ringwright_node::unstable::quorum;
+use ringwright_node::unstable::{Secret, quorum};
 use ringwright_runtime::{
     BoxFuture, FileStore, Knet, Launch, LinkSockets, MemoryStore, Network, NodeThread, StartError,
     Store, files, host, observer,
@@ -27,7 +27,7 @@ use tracing::{Instrument, info_span};
 use crate::address::{Address, ParsedAddress};
 use crate::directory::PeerDirectory;
 use crate::node::Node;
-use crate::secret::{Secret, public_credentials};
+use crate::secret::public_credentials;
 
 /// How long to wait for the node's own name to resolve. After that, the node listens on all addresses.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);

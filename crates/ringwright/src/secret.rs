@@ -1,52 +1,16 @@
-//! The secret that a [`Builder`](crate::Builder) is given: how the links' key is derived from it, and [`key_file`], which keeps it in a
-//! file.
+//! [`key_file`], which keeps a cluster's secret in a file, and the credentials of a cluster without one.
 
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
-use std::{fmt, fs};
 
 use ringwright_node::unstable::knet::{Cipher, Credentials, Hash, Key, Suite};
 use ringwright_runtime::private_files::with_path;
 use ringwright_runtime::{host, platform};
 use zeroize::Zeroizing;
 
-/// The shortest accepted secret, in bytes.
-const LEN_MIN: usize = 16;
 /// The length of a newly generated secret, in bytes.
 const LEN_NEW: usize = 32;
-
-/// A secret has only this many bytes.
-#[derive(Debug, thiserror::Error)]
-#[error("the key has {0} bytes, and needs at least {LEN_MIN}")]
-pub(crate) struct KeyTooShort(pub(crate) usize);
-
-/// A cluster's secret. It is erased from memory when dropped, and never printed.
-#[derive(Clone)]
-pub(crate) struct Secret(Zeroizing<Vec<u8>>);
-
-impl fmt::Debug for Secret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Secret({} bytes)", self.0.len())
-    }
-}
-
-impl Secret {
-    pub(crate) fn new(bytes: &[u8]) -> Self {
-        Self(Zeroizing::new(bytes.to_vec()))
-    }
-
-    /// Derives the links' credentials from the secret and the cluster's name.
-    pub(crate) fn credentials(&self, name: &str) -> Result<Credentials, KeyTooShort> {
-        if self.0.len() < LEN_MIN {
-            return Err(KeyTooShort(self.0.len()));
-        }
-        let key = Key::derive(&self.0, name.as_bytes());
-        Ok(Credentials {
-            suite: Suite::SECAUTH,
-            key,
-        })
-    }
-}
 
 /// Returns the credentials for a cluster without a secret. They protect nothing, and only keep clusters with different names apart.
 pub(crate) fn public_credentials(name: &str) -> Credentials {

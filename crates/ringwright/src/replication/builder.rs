@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ringwright_map::VecMap;
+use ringwright_node::unstable::Secret;
 use ringwright_replica::cluster::Profile;
 use ringwright_runtime::BoxFuture;
 
@@ -14,7 +15,6 @@ use super::heartbeat::{HANG_TIMEOUT, HANG_TIMEOUT_MIN};
 use super::node::ReplicatedNode;
 use super::replica::OpenError;
 use crate::builder::{BuildError, Builder, Starting};
-use crate::secret::Secret;
 
 /// The parameter of a [`Builder`] after [`Builder::replication`].
 #[derive(Clone, Debug)]

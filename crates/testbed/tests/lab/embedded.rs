@@ -12,8 +12,8 @@ use crate::compiled::compile;
 use crate::resources::{FLOATING, holders};
 
 /// Starts an example with the arguments that both examples begin and end with. Its standard input is the pipe `/run/input`.
-fn start(lab: &Lab, host: usize, example: &str, middle: &str) {
-    std::fs::write(lab.dir(host).join("etc/authkey"), [7; 256]).unwrap();
+fn start(lab: &Lab, host: usize, example: &str, key: &str, middle: &str) {
+    std::fs::write(lab.dir(host).join("etc").join(key), [7; 256]).unwrap();
     let peers: Vec<_> = lab
         .hosts()
         .map(|it| format!("{}:5405", address(it)))
@@ -21,7 +21,7 @@ fn start(lab: &Lab, host: usize, example: &str, middle: &str) {
     let (program, peers) = (program(&format!("examples/{example}")), peers.join(" "));
     lab.shell(host, "[ -p /run/input ] || mkfifo /run/input");
     let line = format!(
-        "exec {} {host} /etc/corosync/authkey /var/lib/corosync/app {middle} {peers} <>/run/input",
+        "exec {} {host} /etc/corosync/{key} /var/lib/corosync/app {middle} {peers} <>/run/input",
         program.display()
     );
     lab.launch(host, "daemon", &["sh", "-c", &line]);
@@ -35,7 +35,7 @@ fn until_printed(lab: &Lab, host: usize, text: &str) {
 #[ignore = "runs real nodes in network namespaces"]
 fn a_worker_follows_its_address_after_a_cut_a_pause_a_kill_and_a_leave() {
     let lab = Lab::up("failover", "RRR");
-    let start = |host| start(&lab, host, "failover", FLOATING);
+    let start = |host| start(&lab, host, "failover", "secret", FLOATING);
     let until_on = |hosts: &[usize]| {
         lab.until(&format!("both on one of {hosts:?}"), || {
             let [holder] = holders(&lab)[..] else {
@@ -68,6 +68,46 @@ fn a_worker_follows_its_address_after_a_cut_a_pause_a_kill_and_a_leave() {
 }
 
 #[test]
+#[ignore = "runs real nodes in network namespaces"]
+fn two_tokio_nodes_and_a_loop_on_std_move_one_worker_among_all_three() {
+    let lab = Lab::up("mixed", "RRR");
+    let example = |host| if host == 3 { "std_udp" } else { "worker" };
+    let order = |host, line: &str| lab.shell(host, &format!("echo {line} >/run/input"));
+    let last_token = |host| {
+        let log = lab.log(host);
+        let token = log.rsplit_once("working with token ")?.1.lines().next()?;
+        token.parse::<u64>().ok()
+    };
+    let mut token = 0;
+    let mut until_on = |host| {
+        token = lab.until(&format!("the worker on {host}"), || {
+            last_token(host).filter(|it| *it > token)
+        });
+    };
+    for host in lab.hosts() {
+        start(&lab, host, example(host), "secret", "");
+    }
+    for host in lab.hosts() {
+        until_printed(&lab, host, "present: {1, 2, 3}, is_quorate: true");
+    }
+    for holder in [3, 1, 2, 3] {
+        order(holder, "online");
+        for other in lab.hosts().filter(|host| *host != holder) {
+            order(other, "standby");
+        }
+        until_on(holder);
+    }
+    // Each kind of node also takes over from a dead node of the other kind.
+    order(1, "online");
+    lab.stop(3, "KILL");
+    until_on(1);
+    start(&lab, 3, "std_udp", "secret", "");
+    order(3, "online");
+    lab.stop(1, "KILL");
+    until_on(3);
+}
+
+#[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
     let lab = Lab::up("stdloop", "RCC");
@@ -86,7 +126,7 @@ fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
             lab.view(2).filter(|it| it.quorate && it.members == members)
         });
     };
-    start(&lab, 1, "std_udp", "");
+    start(&lab, 1, "std_udp", "authkey", "");
     until_members(&[1, 2, 3]);
     until_printed(&lab, 1, "present: {1, 2, 3}, is_quorate: true");
     // The client sends 102 messages, the last of them with a mebibyte, and ends once it also has 102 messages of our node.
@@ -102,7 +142,7 @@ fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
     lab.shell(1, "seq 102 >/run/input");
     assert!(client.wait_with_output().unwrap().status.success());
     lab.stop(1, "KILL");
-    start(&lab, 1, "std_udp", "");
+    start(&lab, 1, "std_udp", "authkey", "");
     until_printed(&lab, 1, "working with token");
     // From now on, corosync only has quorum with our node's vote.
     lab.stop(3, "TERM");

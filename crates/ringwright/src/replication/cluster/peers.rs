@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_node::unstable::Secret;
 use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, ReplicaId, View};
 use ringwright_replica::Voters;
 use ringwright_replica::cluster::{Command, PeerChange};
@@ -21,7 +22,6 @@ use crate::address::Address;
 use crate::replication::ReplicatedNode;
 use crate::replication::error::{Refusal, Waiting};
 use crate::replication::replica::TIMEOUT;
-use crate::secret::Secret;
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -346,7 +346,7 @@ impl ReplicatedNode {
     /// ended.
     pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
         let key = Secret::new(secret.as_ref()).credentials(&self.cluster.name);
-        let key = key.map_err(|why| Refusal::KeyTooShort(why.0))?;
+        let key = key.map_err(|_| Refusal::KeyTooShort(secret.as_ref().len()))?;
         let (reply, answer) = oneshot::channel();
         // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
         let _ = self.cluster.key_changes.send((key, reply)).await;
