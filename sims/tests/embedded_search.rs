@@ -76,14 +76,14 @@ impl Program {
                 tokio::select! {
                     biased;
                     () = shutdown_signal() => {
-                        node.leave().await;
+                        node.shutdown().await;
                         return Ok(());
                     }
                     () = self.use_ledger(&node) => {}
                     _ = self.own(&node) => {}
                     _ = self.operate(&node) => {}
                 }
-                node.leave().await;
+                node.shutdown().await;
             }
             sleep(Duration::from_secs(1)).await;
         }
@@ -157,7 +157,7 @@ impl Program {
         let members = node.watch_peers();
         let is_founder = self.has_lone_founder && self.name == "n1";
         if is_founder && !std::mem::replace(&mut self.notes.borrow_mut().is_founded, true) {
-            node.found().await?;
+            node.bootstrap().await?;
         }
         loop {
             sleep(Duration::from_secs(1)).await;
@@ -181,13 +181,13 @@ impl Program {
 
     async fn own(&self, node: &ReplicatedNode) -> Result<(), ClusterError> {
         if self.drops_futures && self.name == "n1" {
-            drop(timeout(Duration::ZERO, node.lead("indexer")).await);
-            drop(timeout(Duration::ZERO, node.assign("shards", 0..4)).await);
+            drop(timeout(Duration::ZERO, node.campaign("indexer")).await);
+            drop(timeout(Duration::ZERO, node.shards("shards", 0..4)).await);
             node.ended().await;
         }
         let (candidacy, shards) = (
-            node.lead("indexer").await?,
-            node.assign("shards", 0..4).await?,
+            node.campaign("indexer").await?,
+            node.shards("shards", 0..4).await?,
         );
         // Two machines may have the same name.
         self.notes.borrow_mut().processes += 1;

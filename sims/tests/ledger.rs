@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, Change, ChangesError, Replica, RequestId, State};
+use ringwright::replication::{ApplyError, Change, ChangesError, Replica, RequestId, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 
@@ -53,7 +53,7 @@ impl Ledger {
     }
 }
 
-impl State for Ledger {
+impl StateMachine for Ledger {
     type Command = Command;
     type Reply = u64;
 

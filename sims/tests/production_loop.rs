@@ -179,7 +179,12 @@ fn an_application_leads_and_a_cut_stops_its_tcp() {
         let reached = Arc::clone(&noted);
         async move {
             if me == NodeId(1) {
-                node.lead("indexer").await.unwrap().won().await.unwrap();
+                node.campaign("indexer")
+                    .await
+                    .unwrap()
+                    .elected()
+                    .await
+                    .unwrap();
                 let listener = ::turmoil::net::TcpListener::bind(("0.0.0.0", 7000))
                     .await
                     .unwrap();

@@ -35,7 +35,7 @@ fn encode(message: &Message) -> Vec<u8> {
 pub(super) async fn answer(handle: &NodeHandle, file: &ConfigFile) {
     let started = |node: &ringwright_node::unstable::Stack| node.engine().is_synchronised();
     while handle.until(started).await.is_ok() {
-        let Ok(mut session) = handle.join(GROUP).await else {
+        let Ok(mut session) = handle.join_group(GROUP).await else {
             return;
         };
         while let Ok(event) = session.recv().await {
@@ -63,7 +63,7 @@ pub(super) async fn members_with_other_key(handle: &NodeHandle, file: &ConfigFil
         .query(other_ringwright_members)
         .await
         .unwrap_or_default();
-    let Ok(mut session) = handle.join(GROUP).await else {
+    let Ok(mut session) = handle.join_group(GROUP).await else {
         return Vec::new();
     };
     if others.is_empty() || session.send(encode(&Message::Request)).await.is_err() {

@@ -18,7 +18,10 @@ const READ_AHEAD: usize = 16;
 
 async fn join(handle: &NodeHandle, name: &str) -> Result<GroupSession, String> {
     let group = GroupName::try_from(name).map_err(|error| error.to_string())?;
-    handle.join(group).await.map_err(|error| error.to_string())
+    handle
+        .join_group(group)
+        .await
+        .map_err(|error| error.to_string())
 }
 
 /// Reports the events of a group until the client hangs up.

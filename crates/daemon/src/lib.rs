@@ -406,7 +406,7 @@ async fn run_until_end(
         config = reload::serve_requests(&daemon, hangups) => Some(NodeExit::Removed(config)),
         () = stop_cancelled => Some(NodeExit::StopCancelled),
     };
-    let leaves = handle.leave();
+    let leaves = handle.shutdown();
     tokio::pin!(leaves);
     let ended = tokio::select! {
         ended = &mut leaves => match (ended, exit_after_leave) {

@@ -51,7 +51,7 @@ pub(crate) struct MemberResult {
 /// Reports this node's result to the node that requested the reload.
 pub(crate) async fn report(handle: NodeHandle, result: MemberResult) {
     let report = serde_json::to_vec(&result).unwrap_or_default();
-    match handle.join(GROUP).await {
+    match handle.join_group(GROUP).await {
         Ok(session) => {
             if let Err(error) = session.send(report).await {
                 debug!("cannot report the result of the reload: {error}");
@@ -71,7 +71,7 @@ pub(crate) struct MemberResults {
 impl MemberResults {
     /// Listens for reports. Call this before the reload.
     pub(crate) async fn listen(handle: &NodeHandle) -> Result<Self, RequestError> {
-        let session = handle.join(GROUP).await?;
+        let session = handle.join_group(GROUP).await?;
         Ok(Self { session })
     }
 

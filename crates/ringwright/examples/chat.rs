@@ -57,7 +57,7 @@ async fn chat(
     input: impl AsyncBufRead + Unpin,
     mut output: impl AsyncWrite + Unpin,
 ) -> Result<(), Box<dyn Error>> {
-    let mut session = node.join("chat").await?;
+    let mut session = node.join_group("chat").await?;
     let mut lines = input.lines();
     let mut open = true;
     loop {
@@ -77,7 +77,7 @@ async fn chat(
         }
         output.flush().await?;
     }
-    node.leave().await;
+    node.shutdown().await;
     Ok(())
 }
 

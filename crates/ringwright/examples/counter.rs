@@ -8,7 +8,7 @@
 use std::error::Error;
 
 use ringwright::Node;
-use ringwright::replication::State;
+use ringwright::replication::StateMachine;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -18,7 +18,7 @@ struct Counter {
     total: u64,
 }
 
-impl State for Counter {
+impl StateMachine for Counter {
     type Command = u64;
     type Reply = u64;
 
@@ -48,6 +48,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
             Err(error) => println!("{error}"),
         }
     }
-    node.leave().await;
+    node.shutdown().await;
     Ok(())
 }

@@ -1,13 +1,13 @@
 //! `failover ID KEY_FILE DIRECTORY FLOATING_ADDRESS PEER PEER [PEER...]`, as root on each host.
 
-use ringwright::resource::{Agent, Constraint, Guard, INFINITY, Resource, Result};
+use ringwright::resource::{Agent, Constraint, INFINITY, Resource, ResourceGuard, Result};
 use ringwright::{Node, Quorum};
 use tokio::task::JoinHandle;
 
 struct Worker(Option<JoinHandle<()>>);
 
 impl Agent for Worker {
-    async fn start(&mut self, guard: Guard) -> Result {
+    async fn start(&mut self, guard: ResourceGuard) -> Result {
         self.0 = Some(tokio::spawn(async move {
             println!("the worker has started with token {}", guard.token());
             guard.ending().await; // real work checks `guard.is_valid()` before each action
@@ -62,6 +62,6 @@ async fn main() -> Result {
             println!("{explanation}");
         }
     }
-    println!("{}", node.leave().await);
+    println!("{}", node.shutdown().await);
     Ok(())
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 
 use ringwright::Node;
-use ringwright::replication::Leadership;
+use ringwright::replication::Candidacy;
 use tokio::io::AsyncReadExt;
 
 const USAGE: &str = "usage: leader --me ID --peers ADDRESS,ADDRESS,… [--store DIRECTORY]";
@@ -36,19 +36,19 @@ async fn main() -> Result<(), Box<dyn Error>> {
         builder = builder.store(directory);
     }
     let node = builder.start().await?;
-    let printing = tokio::spawn(print_role(node.lead("example").await?));
+    let printing = tokio::spawn(print_role(node.campaign("example").await?));
     let (mut input, mut ignored) = (tokio::io::stdin(), [0; 256]);
     while input.read(&mut ignored).await? > 0 {}
-    // `leave` gives up the leadership first, so that the next leader needn't wait for a lease.
-    let ended = node.leave().await;
+    // `shutdown` gives up the leadership first, so that the next leader needn't wait for a lease.
+    let ended = node.shutdown().await;
     printing.await?;
     println!("{ended}");
     Ok(())
 }
 
 /// Prints this process's role whenever it changes.
-async fn print_role(leader: Leadership) {
-    while leader.won().await.is_ok() {
+async fn print_role(leader: Candidacy) {
+    while leader.elected().await.is_ok() {
         println!("leader");
         leader.lost().await;
         println!("follower");

@@ -13,7 +13,7 @@ use std::error::Error;
 use std::net::IpAddr;
 
 use ringwright::Node;
-use ringwright::replication::{ApplyError, Replica, State};
+use ringwright::replication::{ApplyError, Replica, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -22,7 +22,7 @@ use tokio::net::{TcpListener, TcpStream};
 #[derive(Default, Serialize, Deserialize)]
 struct Map(HashMap<String, String>, u64);
 
-impl State for Map {
+impl StateMachine for Map {
     /// A key and its new value.
     type Command = (String, String);
     type Reply = u64;

@@ -166,12 +166,12 @@ impl Node {
     /// # let peers = [(1, std::net::UdpSocket::bind("127.0.0.1:0")?.local_addr()?)];
     /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes instead").start().await?;
     ///
-    /// let mut chat = node.join("chat").await?;
+    /// let mut chat = node.join_group("chat").await?;
     /// chat.send("hello").await?;
     /// let joined = chat.recv().await?; // The first event is the membership that includes this process.
     /// let message = chat.recv().await?;
     /// assert!(matches!(message, ringwright::group::Event::Message { payload, .. } if payload == "hello"));
-    /// node.leave().await;
+    /// node.shutdown().await;
     /// # Ok(())
     /// # }
     /// ```
@@ -457,7 +457,7 @@ impl Settings {
         // As with a port that is in use, the previous node may be just ending.
         let socket = timeout(BIND_PAUSE * BIND_ATTEMPTS, socket.lock_owned()).await;
         let socket = socket.map_err(
-            |_| "the `socket` is in use by a running node: await that node's `leave` first",
+            |_| "the `socket` is in use by a running node: await that node's `shutdown` first",
         )?;
         if self.listen.is_some() {
             return Err("the node has a `socket`, but `listen` is set too".into());

@@ -386,7 +386,7 @@ impl PeerDirectory {
         });
     }
 
-    /// Handles the result of a name lookup. A silent node's link moves on to the next address in `found`, in rotation.
+    /// Handles the result of a name lookup. A silent node's link moves on to the next address in `bootstrap`, in rotation.
     fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
         let (Some(entry), Some(listen)) = (self.entries.get_mut(&id), &self.bound) else {
             return;

@@ -9,7 +9,7 @@ use ringwright_totem::{self as totem, Rejected};
 
 use crate::{Ended, Node};
 
-/// Why [`Node::join`] has failed. The node hasn't joined.
+/// Why [`Node::join_group`] has failed. The node hasn't joined.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum JoinError {
@@ -84,7 +84,7 @@ impl Sender {
     }
 }
 
-/// A member of a process group; see [`Node::join`]. Dropping it leaves the group. The node keeps running as long as it has a session.
+/// A member of a process group; see [`Node::join_group`]. Dropping it leaves the group. The node keeps running as long as it has a session.
 #[derive(Debug)]
 pub struct Session {
     /// The events from the event loop.
@@ -144,10 +144,10 @@ impl Node {
     ///
     /// # Errors
     /// If the name is too long, the node has too many sessions, or the node has ended.
-    pub async fn join(&self, group: &str) -> Result<Session, JoinError> {
+    pub async fn join_group(&self, group: &str) -> Result<Session, JoinError> {
         let inner = self
             .runtime
-            .join(group)
+            .join_group(group)
             .await
             .map_err(|error| match error {
                 RequestError::GroupName => JoinError::NameTooLong,

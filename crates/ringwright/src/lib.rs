@@ -4,16 +4,16 @@
 //! ```no_run
 //! # #[derive(Default, serde::Serialize, serde::Deserialize)]
 //! # struct Locks;
-//! # impl ringwright::replication::State for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
+//! # impl ringwright::replication::StateMachine for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
 //! # use ringwright::Node;
 //! # async fn run(secret: &[u8], directory: &str, command: ()) -> Result<(), Box<dyn std::error::Error>> {
 //! let node = Node::builder(1)
 //!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
 //!     .key(secret).store(directory).start().await?;
 //! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let guard = node.lead("indexer").await?.won().await?;         // returns once this node leads
+//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
 //! locks.apply_as(&guard, command).await?;                       // refused if it no longer leads
-//! let mut mine = node.assign("shards", 0..48).await?;           // each shard has at most one owner
+//! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
 //! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
 //! # Ok(())
 //! # }
@@ -24,12 +24,12 @@
 //! | names, ports, keys | [`Builder`], [`Node::change_key`] |
 //! | which nodes are present, and whether they have quorum | [`Node::watch_members`], [`Quorum`] |
 //! | workers and addresses that fail over under constraints, also on two nodes | the module `resource` |
-//! | one leader | [`Node::lead`], [`Node::leader`], [`LeaseGuard`] |
-//! | work that is spread over the nodes | [`Node::assign`] |
+//! | one leader | [`Node::campaign`], [`Node::watch_leader`], [`OwnerGuard`] |
+//! | work that is spread over the nodes | [`Node::shards`] |
 //! | state that loses no acknowledged command | [`Node::replica`] |
-//! | founding, growing, shrinking, replacing | [`Node::found`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::recover`] |
+//! | founding, growing, shrinking, replacing | [`Node::bootstrap`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::recover`] |
 //! | running it in production | [`Node::readiness`], [`Node::metrics`], [`Node::drain`] |
-//! | messages in one order | [`Node::join`] |
+//! | messages in one order | [`Node::join_group`] |
 //!
 //! The node runs on a thread of its own. Your agents, your states, and the closures that read them, run on your tokio runtime.
 //!
@@ -39,7 +39,7 @@
 //! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
 //!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Replica::apply_once`] makes a retry safe.
 //! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
-//! * **Owners.** A leadership or a shard has at most one valid [`LeaseGuard`] holder, if the clocks' rates differ by less than 3 % and no
+//! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the clocks' rates differ by less than 3 % and no
 //!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
 //! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first start needs all of them. Use at least three.
 //! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one machine at a time. Forcing a minority to go

@@ -64,8 +64,8 @@ impl Node {
     /// on them first. This node's resources are stopped in order, and the call waits up to 10 s for them to start elsewhere.
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
-    pub async fn leave(&self) -> Ended {
-        Ended::of_node(self.runtime.leave().await)
+    pub async fn shutdown(&self) -> Ended {
+        Ended::of_node(self.runtime.shutdown().await)
     }
 
     /// Waits until the node has ended. Cancel safe.

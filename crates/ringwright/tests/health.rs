@@ -7,7 +7,7 @@ use std::time::Duration;
 
 #[cfg(unix)]
 use ringwright::replication::NotReady;
-use ringwright::replication::{ReadinessError, Replicated, ReplicatedNode, State};
+use ringwright::replication::{ReadinessError, Replicated, ReplicatedNode, StateMachine};
 use ringwright::{Builder, Node};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -21,7 +21,7 @@ use crate::common::TIME_LIMIT;
 #[derive(Serialize, Deserialize)]
 struct Slow;
 
-impl State for Slow {
+impl StateMachine for Slow {
     type Command = Duration;
     type Reply = ();
     fn apply(&mut self, time: Duration) {
@@ -60,7 +60,7 @@ async fn a_node_is_not_ready_while_a_read_hangs() {
         .start()
         .await
         .unwrap();
-    node.found().await.unwrap();
+    node.bootstrap().await.unwrap();
     let replica = node
         .replica("slow", Slow)
         .timeout(TIME_LIMIT)
@@ -106,10 +106,10 @@ async fn a_node_with_only_the_clusters_state_refuses_to_recover() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("admin");
     let node = first_of(1, directory.path()).start().await.unwrap();
-    node.found().await.unwrap();
+    node.bootstrap().await.unwrap();
     let replica = node.replica("slow", Slow).await.unwrap();
     replica.apply(Duration::ZERO).await.unwrap();
-    node.leave().await;
+    node.shutdown().await;
     drop((replica, node));
     for file in std::fs::read_dir(directory.path()).unwrap().flatten() {
         if file
@@ -231,7 +231,7 @@ impl Prometheus {
 async fn commands_at_twice_the_speed_of_apply_fire_an_alert() {
     let directory = tempfile::tempdir().unwrap();
     let node = first_of(1, directory.path()).start().await.unwrap();
-    node.found().await.unwrap();
+    node.bootstrap().await.unwrap();
     let replica = node.replica("slow", Slow).await.unwrap();
     let prometheus = Prometheus::start(&node, directory.path()).await;
     tokio::spawn(async move {

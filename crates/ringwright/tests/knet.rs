@@ -70,7 +70,7 @@ async fn see_the_same(nodes: &[NodeHandle]) {
     let mut sessions = Vec::new();
     for node in nodes {
         node.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        sessions.push(node.join(group()).await.unwrap());
+        sessions.push(node.join_group(group()).await.unwrap());
     }
     for session in &mut sessions {
         members(session, 3).await;

@@ -41,7 +41,7 @@ async fn see_the_same(nodes: &[NodeHandle; 3]) {
     let mut sessions = Vec::new();
     for node in nodes {
         node.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        sessions.push(node.join(group()).await.unwrap());
+        sessions.push(node.join_group(group()).await.unwrap());
     }
     for session in &mut sessions {
         members(session, 3).await;
@@ -103,7 +103,7 @@ async fn a_node_can_leave_and_rejoin() {
         let (one, two) = (cluster.start(1), cluster.start(2));
         let three = cluster.start_with(3, store.clone(), watch::channel(true).1);
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        assert!(matches!(three.leave().await, Ended::Left));
+        assert!(matches!(three.shutdown().await, Ended::Left));
         two.until(in_ring_of(&[1, 2])).await.unwrap();
         assert!(matches!(
             three.query(|_| ()).await,
@@ -126,8 +126,8 @@ async fn a_dropped_node_sends_its_messages_before_leaving() {
         let cluster = LoopbackCluster::of_test(3);
         let [one, two, three] = [1, 2, 3].map(|me| cluster.start(me));
         three.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        let mut reader = one.join(group()).await.unwrap();
-        let leaver = three.join(group()).await.unwrap();
+        let mut reader = one.join_group(group()).await.unwrap();
+        let leaver = three.join_group(group()).await.unwrap();
         members(&mut reader, 2).await;
         for k in 0..100 {
             leaver.send(format!("{k}")).await.unwrap();
@@ -166,8 +166,8 @@ async fn messages_survive_the_loss_of_the_address() {
         let (one, two) = (cluster.start(1), cluster.start(2));
         let three = cluster.start_with(3, MemoryStore::default(), there);
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        let mut near = one.join(group()).await.unwrap();
-        let mut away = three.join(group()).await.unwrap();
+        let mut near = one.join_group(group()).await.unwrap();
+        let mut away = three.join_group(group()).await.unwrap();
         members(&mut near, 2).await;
         members(&mut away, 2).await;
 
@@ -212,8 +212,8 @@ async fn a_failed_socket_loses_no_message() {
             .unwrap();
         let (one, _two) = (cluster.start(1), cluster.start(2));
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        let mut far = one.join(group()).await.unwrap();
-        let mut near = three.join(group()).await.unwrap();
+        let mut far = one.join_group(group()).await.unwrap();
+        let mut near = three.join_group(group()).await.unwrap();
         members(&mut far, 2).await;
         members(&mut near, 2).await;
         let expected: Vec<_> = (0..100).map(|k| k.to_string()).collect();
@@ -236,8 +236,8 @@ async fn a_session_that_does_not_read_is_removed() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(6);
         let node = cluster.start(1);
-        let mut reader = node.join(group()).await.unwrap();
-        let mut sleeper = node.join(group()).await.unwrap();
+        let mut reader = node.join_group(group()).await.unwrap();
+        let mut sleeper = node.join_group(group()).await.unwrap();
         members(&mut reader, 2).await;
         let payload = vec![b'x'; PAYLOAD_MAX];
         let sender = reader.sender().clone();
@@ -272,7 +272,7 @@ async fn a_session_has_room_for_all_short_messages_that_wait_for_the_token() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(19);
         let node = cluster.start(1);
-        let mut session = node.join(group()).await.unwrap();
+        let mut session = node.join_group(group()).await.unwrap();
         members(&mut session, 1).await;
         // Each queued message has a field for the name of its group, of more than 128 bytes.
         let count = group::QUEUE_BYTES_MAX / 150;
@@ -280,7 +280,7 @@ async fn a_session_has_room_for_all_short_messages_that_wait_for_the_token() {
             session.send(Bytes::new()).await.unwrap();
         }
         // This join is delivered after all the messages.
-        members(&mut node.join(group()).await.unwrap(), 2).await;
+        members(&mut node.join_group(group()).await.unwrap(), 2).await;
         assert_eq!(messages(&mut session, count).await.len(), count);
     })
     .await;
@@ -293,8 +293,8 @@ async fn a_task_without_budget_still_receives() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(18);
         let node = cluster.start(1);
-        let mut session = node.join(group()).await.unwrap();
-        let mut witness = node.join(group()).await.unwrap();
+        let mut session = node.join_group(group()).await.unwrap();
+        let mut witness = node.join_group(group()).await.unwrap();
         members(&mut session, 2).await;
         session.send("small").await.unwrap();
         // Both sessions get a message in the same turn of the node's loop.
@@ -336,7 +336,7 @@ async fn senders_wait_while_the_queue_is_full() {
         };
         let (node, _two) = (start(1, is_blocked), start(2, watch::channel(false).1));
         node.until(in_ring_of(&[1, 2])).await.unwrap();
-        let mut session = node.join(group()).await.unwrap();
+        let mut session = node.join_group(group()).await.unwrap();
         members(&mut session, 1).await;
         block_receiving.send_replace(true);
         let sender = session.sender().clone();
@@ -518,7 +518,7 @@ async fn a_node_with_a_full_disk_can_leave() {
         let disk = Disk::full();
         let node = cluster.start_with(1, disk.clone(), watch::channel(true).1);
         disk.refused.notified().await;
-        let ended = node.leave().await;
+        let ended = node.shutdown().await;
         assert!(
             matches!(&ended, Ended::Store(error) if error.kind() == io::ErrorKind::StorageFull),
             "{ended}"
@@ -637,7 +637,7 @@ async fn a_flooded_node_can_leave() {
         })
         .unwrap();
     node.until(|node| node.ring_id().seq > 0).await.unwrap();
-    assert!(matches!(node.leave().await, Ended::Left));
+    assert!(matches!(node.shutdown().await, Ended::Left));
 }
 
 /// tokio only polls the sockets while the loop yields. A node that sent a snapshot without yielding missed the grants of its lease.
@@ -676,7 +676,7 @@ async fn the_feed_has_one_order() {
         let mut readers = [node.feed(), node.feed()];
         let _other = cluster.start(2);
         node.until(in_ring_of(&[1, 2])).await.unwrap();
-        let session = node.join(group()).await.unwrap();
+        let session = node.join_group(group()).await.unwrap();
         session.send("hello").await.unwrap();
         let mut seen = Vec::new();
         for reader in &mut readers {

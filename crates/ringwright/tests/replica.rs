@@ -5,7 +5,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use ringwright::Node;
-use ringwright::replication::{ApplyError, OpenError, Replica, ReplicatedNode, State};
+use ringwright::replication::{ApplyError, OpenError, Replica, ReplicatedNode, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -16,7 +16,7 @@ use crate::common::localhost;
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct List(Vec<u32>);
 
-impl State for List {
+impl StateMachine for List {
     type Command = u32;
     type Reply = usize;
 
@@ -30,7 +30,7 @@ impl State for List {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Text(String);
 
-impl State for Text {
+impl StateMachine for Text {
     type Command = String;
     type Reply = ();
 
@@ -44,7 +44,7 @@ async fn start(me: u32, directory: &Path) -> (ReplicatedNode, Replica<List>) {
 }
 
 /// Starts node `me` of three whose host numbers follow `base`.
-async fn start_at<S: State + Default>(
+async fn start_at<S: StateMachine + Default>(
     base: u8,
     me: u32,
     directory: &Path,
@@ -94,17 +94,17 @@ async fn acknowledged_commands_survive_restarts() {
     assert_eq!(list.len(), 300);
     assert_eq!(read(&third.1).await, list);
     drop(replicas);
-    third.0.leave().await;
+    third.0.shutdown().await;
     drop(third);
     add(&[first.1.clone(), second.1.clone()], 300).await;
     let third = start(3, directory.path()).await;
     let list = read(&third.1).await;
     assert_eq!(list.len(), 600);
     // Two of three nodes stop after storing everything.
-    first.0.leave().await;
-    second.0.leave().await;
+    first.0.shutdown().await;
+    second.0.shutdown().await;
     drop((first, second));
-    let alone = third.1.peek(|list| list.0.len()).await;
+    let alone = third.1.read_local(|list| list.0.len()).await;
     assert_eq!(alone, Ok(600));
     let (first, second) = tokio::join!(start(1, directory.path()), start(2, directory.path()));
     assert_eq!(read(&first.1).await, list);
@@ -119,7 +119,7 @@ async fn a_returning_node_gets_a_state_longer_than_any_group_message() {
     let start = |me| start_at::<Text>(140, me, directory.path());
     let (first, _second, third) = tokio::join!(start(1), start(2), start(3));
     third.1.apply("begin".into()).await.unwrap();
-    third.0.leave().await;
+    third.0.shutdown().await;
     drop(third);
     for letter in 'a'..='r' {
         let text = letter.to_string().repeat(1 << 20);
@@ -151,7 +151,7 @@ async fn commands_fail_without_a_majority() {
     for error in [
         replica.apply(1).await.unwrap_err(),
         replica.read(|_| 0).await.unwrap_err(),
-        replica.peek(|_| 0).await.unwrap_err(),
+        replica.read_local(|_| 0).await.unwrap_err(),
     ] {
         let is_named =
             matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].into()));
@@ -165,10 +165,10 @@ async fn commands_fail_without_a_majority() {
 async fn a_replica_waits_for_the_last_writes_of_its_predecessor() {
     let directory = tempfile::tempdir().unwrap();
     let node = lone_node(170, directory.path()).await;
-    node.found().await.unwrap();
+    node.bootstrap().await.unwrap();
     let first = alone(&node, List::default()).await.unwrap();
     first.apply(7).await.unwrap();
-    node.leave().await;
+    node.shutdown().await;
     drop((first, node));
 
     // An ended replica may still be finishing its writes. Holding the lock file simulates that
@@ -209,7 +209,7 @@ async fn lone_node(base: u8, directory: &Path) -> ReplicatedNode {
 }
 
 /// Declares the replica of a [`lone_node`].
-async fn alone<S: State>(node: &ReplicatedNode, state: S) -> Result<Replica<S>, OpenError> {
+async fn alone<S: StateMachine>(node: &ReplicatedNode, state: S) -> Result<Replica<S>, OpenError> {
     let replica = node.replica("alone", state);
     replica.timeout(Duration::from_secs(30)).await
 }
@@ -222,7 +222,7 @@ struct Fragile {
     text: String,
 }
 
-impl State for Fragile {
+impl StateMachine for Fragile {
     type Command = Self;
     type Reply = ();
 
@@ -240,7 +240,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
         text: "x".repeat(len),
     };
     let node = lone_node(150, directory.path()).await;
-    node.found().await.unwrap();
+    node.bootstrap().await.unwrap();
     let refused = alone(&node, value(None, 0)).await;
     assert!(matches!(refused, Err(OpenError::Unencodable)));
     let replica = alone(&node, value(Some(1), 0)).await.unwrap();
@@ -255,7 +255,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
     for _ in 0..3 {
         replica.apply(value(Some(1), 1 << 20)).await.unwrap();
     }
-    node.leave().await;
+    node.shutdown().await;
     drop((replica, node));
 
     let node = lone_node(150, directory.path()).await;
@@ -270,7 +270,7 @@ struct Blocking;
 /// Receives one message for each command of a [`Blocking`] state that may end.
 static GATE: Mutex<Option<mpsc::Receiver<()>>> = Mutex::new(None);
 
-impl State for Blocking {
+impl StateMachine for Blocking {
     type Command = ();
     type Reply = ();
 
@@ -311,7 +311,13 @@ async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
     *GATE.lock().unwrap() = Some(gate);
     let program = async move {
         let (_replica, node) = start(1).await;
-        let guard = node.lead("indexer").await.unwrap().won().await.unwrap();
+        let guard = node
+            .campaign("indexer")
+            .await
+            .unwrap()
+            .elected()
+            .await
+            .unwrap();
         leads.send(guard.token()).unwrap();
         is_done.await.unwrap();
         guard.is_valid()
@@ -326,11 +332,11 @@ async fn a_program_that_hangs_still_votes_and_loses_its_leadership() {
 
     let (replica, node) = start(2).await;
     let first_token = first_token.await.unwrap();
-    let candidacy = node.lead("indexer").await.unwrap();
+    let candidacy = node.campaign("indexer").await.unwrap();
     for _ in 0..20 {
         replica.apply(()).await.unwrap();
     }
-    assert!(candidacy.won().await.unwrap().token() > first_token);
+    assert!(candidacy.elected().await.unwrap().token() > first_token);
     drop(open);
     done.send(()).unwrap();
     assert!(!first.unwrap().join().unwrap());
@@ -343,8 +349,8 @@ async fn handles_show_little_when_they_are_debugged() {
     let shown = format!(
         "{:?}",
         (
-            node.leader("x").await.unwrap(),
-            node.lead("x").await.unwrap()
+            node.watch_leader("x").await.unwrap(),
+            node.campaign("x").await.unwrap()
         )
     );
     assert!(shown.len() < 600, "{shown}");

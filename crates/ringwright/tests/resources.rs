@@ -173,7 +173,7 @@ fn an_address_moves_from_a_dead_node() {
     });
     assert_eq!(kernels.holders("ip"), [2]);
     second.block_on(async {
-        timeout(TIME_LIMIT, two.leave()).await.unwrap();
+        timeout(TIME_LIMIT, two.shutdown()).await.unwrap();
     });
     assert!(
         !kernels.holders("ip").contains(&2),

@@ -32,7 +32,7 @@ async fn a_clone_of_the_builder_restarts_the_node_on_its_port() {
             .unwrap();
         let twice = second.clone().start().await.unwrap_err();
         assert!(twice.to_string().contains("in use"), "{twice}");
-        node.leave().await;
+        node.shutdown().await;
     }
 }
 

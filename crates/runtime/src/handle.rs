@@ -139,7 +139,10 @@ impl NodeHandle {
     ///
     /// # Errors
     /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
-    pub async fn join(&self, group: impl TryInto<GroupName>) -> Result<GroupSession, RequestError> {
+    pub async fn join_group(
+        &self,
+        group: impl TryInto<GroupName>,
+    ) -> Result<GroupSession, RequestError> {
         static SESSIONS: AtomicU32 = AtomicU32::new(0);
         let pid = match crate::host::simulated() {
             Some(host) => u32::try_from(host.random() >> 33).unwrap_or(1),
@@ -346,7 +349,7 @@ impl NodeHandle {
         self.request(Control::Statistics(reply), answer).await
     }
 
-    /// Stops this node's resources as [`NodeHandle::leave`] does, and waits until the node could leave. It stays in the ring for the
+    /// Stops this node's resources as [`NodeHandle::shutdown`] does, and waits until the node could leave. It stays in the ring for the
     /// programs that still need it, but runs no resources again.
     ///
     /// If the future is dropped, the resources are either all stopped, or stay as they were.
@@ -370,7 +373,7 @@ impl NodeHandle {
     /// on them first.
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
-    pub async fn leave(&self) -> Ended {
+    pub async fn shutdown(&self) -> Ended {
         // If the loop is gone, the node has already ended.
         let _ = self.outbox.control.send(Control::Leave).await;
         self.ended().await

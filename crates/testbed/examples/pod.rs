@@ -23,9 +23,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         .wait_for(|it| it.is_quorate && it.present.len() == 3)
         .await?;
     println!("pod: all are present");
-    let leadership = node.lead("pod").await?;
+    let leadership = node.campaign("pod").await?;
     loop {
-        let guard = leadership.won().await?;
+        let guard = leadership.elected().await?;
         println!("pod: leads");
         // The preloaded library `sleeping_clock.c` moves the clocks as a suspension does, from the moment at which this file exists.
         if let Some(marker) = std::env::var_os("SLEPT") {

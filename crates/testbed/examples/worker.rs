@@ -2,12 +2,12 @@
 //! of a cluster that mixes both: `worker ID KEY_FILE DIRECTORY ADDRESS:PORT...`
 
 use ringwright::Node;
-use ringwright::resource::{Agent, Guard, Resource, Result};
+use ringwright::resource::{Agent, Resource, ResourceGuard, Result};
 
 struct Worker(bool);
 
 impl Agent for Worker {
-    async fn start(&mut self, guard: Guard) -> Result {
+    async fn start(&mut self, guard: ResourceGuard) -> Result {
         println!("working with token {}", guard.token());
         self.0 = true;
         Ok(())

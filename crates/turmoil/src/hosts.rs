@@ -35,7 +35,7 @@ const OPEN_PAUSE: Pause = Pause {
 ///     hosts.add(&mut sim, &format!("n{me}"), move || async move {
 ///         let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
 ///         let node = ringwright::Node::builder(me).peers(peers).key([7; 32]).store("/var/lib/app").replication().start().await?;
-///         node.lead("indexer").await?.won().await?;
+///         node.campaign("indexer").await?.elected().await?;
 ///         std::future::pending().await
 ///     });
 /// }

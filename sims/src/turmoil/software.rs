@@ -230,7 +230,7 @@ async fn serve_requests(
                 }));
             }
             Request::Leave => {
-                node.leave().await;
+                node.shutdown().await;
             }
         }
     }

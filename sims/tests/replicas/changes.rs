@@ -71,7 +71,7 @@ fn a_reader_gets_the_last_changes_of_an_ended_replica_and_then_its_end() {
     lab.add(&list, "a").unwrap();
     let mut changes = list.1.changes(0);
     let read = async move |node: ReplicatedNode| {
-        node.leave().await;
+        node.shutdown().await;
         (
             changes.next().await.map(|it| it.reply),
             changes.next().await.err(),

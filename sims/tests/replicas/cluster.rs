@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, Assignment, ClusterError, Leadership, Peers, Refusal, Replicated,
+    ApplyError, Candidacy, ClusterError, Peers, Refusal, Replicated, Shards,
 };
 use ringwright::{BuildError, Builder, Node};
 
 use super::{Lab, List, builder, name};
 
 impl Lab {
-    pub(super) fn lead(&mut self, id: u32) -> Leadership {
-        self.on(id, async |node| node.lead("indexer").await.unwrap())
+    pub(super) fn lead(&mut self, id: u32) -> Candidacy {
+        self.on(id, async |node| node.campaign("indexer").await.unwrap())
     }
 
     pub(super) fn members(&mut self, id: u32) -> Peers {
@@ -42,12 +42,12 @@ impl Lab {
         });
     }
 
-    pub(super) fn leads(&mut self, id: u32, candidacy: &Leadership) -> bool {
+    pub(super) fn leads(&mut self, id: u32, candidacy: &Candidacy) -> bool {
         let candidacy = candidacy.clone();
         self.on(id, async move |_| candidacy.is_leader())
     }
 
-    fn shards(&mut self, id: u32, mine: &Assignment<u8>) -> Vec<u8> {
+    fn shards(&mut self, id: u32, mine: &Shards<u8>) -> Vec<u8> {
         let mine = mine.clone();
         self.on(id, async move |_| {
             mine.owned().into_iter().map(|it| it.0).collect()
@@ -101,7 +101,7 @@ fn what_cannot_work_is_refused() {
         assert!(refused.to_string().contains(error), "{refused}");
     }
     lab.on(1, async |node| {
-        node.found().await.unwrap();
+        node.bootstrap().await.unwrap();
         assert!(matches!(
             node.add_peer(2, "n1").await,
             Err(ClusterError::Refused(Refusal::AddressTaken(1)))
@@ -110,7 +110,7 @@ fn what_cannot_work_is_refused() {
             node.remove_peer(1).await,
             Err(ClusterError::Refused(Refusal::Needed(1)))
         ));
-        assert!(node.assign("shards", [1, 1]).await.is_err());
+        assert!(node.shards("shards", [1, 1]).await.is_err());
     });
 }
 
@@ -137,7 +137,7 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     );
     let lists = lab.lists::<5>();
     let assign =
-        |lab: &mut Lab, id| lab.on(id, async |node| node.assign("shards", 0..48).await.unwrap());
+        |lab: &mut Lab, id| lab.on(id, async |node| node.shards("shards", 0..48).await.unwrap());
     let shards = [1, 2, 3, 4, 5].map(|id| assign(&mut lab, id));
     let owned = |lab: &mut Lab| [1, 2, 3, 4, 5].map(|id| lab.shards(id, &shards[id as usize - 1]));
     lab.until(|lab| owned(lab).map(|it| it.len()) == [16, 16, 16, 0, 0]);
@@ -194,7 +194,7 @@ fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     let lists = lab.lists::<3>();
     let first = lab.lead(1);
     let won =
-        |lab: &mut Lab, id, it: Leadership| lab.on(id, async move |_| it.won().await.unwrap());
+        |lab: &mut Lab, id, it: Candidacy| lab.on(id, async move |_| it.elected().await.unwrap());
     let old = won(&mut lab, 1, first.clone());
     let second = lab.lead(2);
     lab.hosts.pause("n3");
@@ -217,7 +217,7 @@ fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     lab.sim.repair("n1", "n3");
     assert_eq!(lab.finish(late), Err(ApplyError::Deposed));
 
-    let mut leader = lab.on(3, async |node| node.leader("indexer").await.unwrap());
+    let mut leader = lab.on(3, async |node| node.watch_leader("indexer").await.unwrap());
     lab.until(|lab| {
         let second = second.clone();
         lab.on(2, async move |_| second.hand_over(1).await.is_ok())

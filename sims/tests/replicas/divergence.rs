@@ -3,7 +3,9 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, State, WithStorage};
+use ringwright::replication::{
+    ApplyError, NotReady, ReadinessError, Refusal, StateMachine, WithStorage,
+};
 use serde::{Deserialize, Serialize};
 
 use super::own_store::{Database, text};
@@ -68,7 +70,7 @@ fn an_outvoted_node_answers_nothing_owns_nothing_and_counts_as_no_healthy_voter(
         let errors = lab.call(&bad, async |replica| {
             [
                 replica.read(|_| 0).await,
-                replica.peek(|_| 0).await,
+                replica.read_local(|_| 0).await,
                 replica.apply("c".into()).await,
             ]
         });
@@ -104,7 +106,7 @@ fn an_operator_decides_between_two_stores_whose_difference_only_a_replacement_sh
 #[derive(Serialize, Deserialize)]
 struct Shuffled(Vec<String>);
 
-impl State for Shuffled {
+impl StateMachine for Shuffled {
     type Command = String;
     type Reply = usize;
 

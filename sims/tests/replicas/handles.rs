@@ -15,8 +15,13 @@ fn a_candidacy_ends_with_its_last_handle() {
     let mut lab = Lab::new(3, 1);
     lab.until_quorate(1, 3);
     let term = lab.on(1, async |node| {
-        let _other = node.lead("indexer").await.unwrap();
-        node.lead("indexer").await.unwrap().won().await.unwrap()
+        let _other = node.campaign("indexer").await.unwrap();
+        node.campaign("indexer")
+            .await
+            .unwrap()
+            .elected()
+            .await
+            .unwrap()
     });
     let second = lab.lead(2);
     lab.pass(Duration::from_secs(1));
@@ -32,12 +37,12 @@ fn a_dropped_future_leaves_no_offer_and_no_replica() {
     lab.until_quorate(1, 3);
     lab.on(1, async |node| {
         // Each future is polled once.
-        drop(timeout(Duration::ZERO, node.lead("indexer")).await);
-        drop(timeout(Duration::ZERO, node.assign("shards", 0..4)).await);
+        drop(timeout(Duration::ZERO, node.campaign("indexer")).await);
+        drop(timeout(Duration::ZERO, node.shards("shards", 0..4)).await);
         drop(timeout(Duration::ZERO, node.replica("list", List::default())).await);
     });
     let second = lab.lead(2);
-    let shards = lab.on(2, async |node| node.assign("shards", 0..4).await.unwrap());
+    let shards = lab.on(2, async |node| node.shards("shards", 0..4).await.unwrap());
     lab.pass(Duration::from_secs(1));
     assert!(lab.leads(2, &second));
     assert_eq!(lab.on(2, async move |_| shards.owned().len()), 4);
@@ -83,7 +88,7 @@ fn a_session_sees_a_node_without_a_directory_leave_and_join() {
     let nodes = (1..=3).map(|me| Node::builder(me).replication().key([7; 32]).peers(peers()));
     let mut lab = Lab::with(nodes, 1);
     lab.until_quorate(3, 3);
-    let join = async |node: ReplicatedNode| node.join("chat").await.unwrap();
+    let join = async |node: ReplicatedNode| node.join_group("chat").await.unwrap();
     let old = lab.on(1, join);
     lab.pass(Duration::from_secs(1));
     let mut session = lab.on(3, join);

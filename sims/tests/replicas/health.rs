@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, State};
+use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -17,7 +17,7 @@ const SECOND: Duration = Duration::from_secs(1);
 #[derive(Default, Serialize, Deserialize)]
 struct Count(usize);
 
-impl State for Count {
+impl StateMachine for Count {
     type Command = String;
     type Reply = usize;
     fn apply(&mut self, _: String) -> usize {
@@ -30,7 +30,7 @@ impl State for Count {
 #[derive(Serialize, Deserialize)]
 struct Buggy(usize);
 
-impl State for Buggy {
+impl StateMachine for Buggy {
     type Command = String;
     type Reply = usize;
     fn apply(&mut self, text: String) -> usize {

@@ -40,7 +40,7 @@ fn a_replaced_machine_that_returns_is_told_so_and_stays_out() {
     lab.sim.crash("n1");
     lab.reboot(3);
     let ended = lab.on(3, async |node| {
-        (node.ended().await, node.lead("x").await.unwrap_err())
+        (node.ended().await, node.campaign("x").await.unwrap_err())
     });
     assert!(matches!(
         ended,
@@ -127,8 +127,11 @@ fn a_wiped_founder_founds_nothing_and_rejoins_its_pair_after_a_recovery() {
     };
     assert!(waits(&mut lab, &lists[0]));
     lab.on(1, async |node| {
-        node.found().await.unwrap();
-        assert_eq!(node.found().await, Err(Refusal::AlreadyFounded.into()));
+        node.bootstrap().await.unwrap();
+        assert_eq!(
+            node.bootstrap().await,
+            Err(Refusal::AlreadyBootstrapped.into())
+        );
         node.add_peer(2, "n2").await.unwrap();
     });
     assert_eq!(lab.add(&lists[1], "a"), Ok(1));

@@ -26,8 +26,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, Machine, OpenError, ReadinessError, Recovered, Replica, Replicated,
-    ReplicatedNode, Replication, RequestId, State, Status,
+    ApplyError, ClusterError, Machine, OpenError, ReadinessError, Recovered, Replica,
+    ReplicaBuilder, Replicated, ReplicatedNode, RequestId, StateMachine, Status,
 };
 use ringwright::{Builder, Node};
 use ringwright_runtime::host::Disk;
@@ -41,7 +41,7 @@ use turmoil::Sim;
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct List(Vec<String>);
 
-impl State for List {
+impl StateMachine for List {
     type Command = String;
     type Reply = usize;
 
@@ -92,7 +92,7 @@ impl Lab {
     /// Returns a cluster of one node, which has been founded.
     fn single(seed: u64) -> Self {
         let mut lab = Self::new(1, seed);
-        lab.on(1, async |node| node.found().await).unwrap();
+        lab.on(1, async |node| node.bootstrap().await).unwrap();
         lab
     }
 
@@ -178,7 +178,7 @@ impl Lab {
         &mut self,
         id: u32,
         state: S,
-        change: impl FnOnce(Replication<S>) -> Replication<S> + 'static,
+        change: impl FnOnce(ReplicaBuilder<S>) -> ReplicaBuilder<S> + 'static,
     ) -> Result<HostReplica<S>, OpenError> {
         self.on(id, async |node| change(node.replica("list", state)).await)
             .map(|replica| HostReplica(id, replica))

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ringwright::replication::{ApplyError, ClusterError, Refusal, Replicated};
-use ringwright::resource::{Agent, Constraint, Guard, INFINITY, Resource, Result};
+use ringwright::resource::{Agent, Constraint, INFINITY, Resource, ResourceGuard, Result};
 use ringwright::{BuildError, Builder, Quorum};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
@@ -39,7 +39,7 @@ struct Worker {
 }
 
 impl Agent for Worker {
-    async fn start(&mut self, guard: Guard) -> Result {
+    async fn start(&mut self, guard: ResourceGuard) -> Result {
         let (world, name, me) = (self.world.clone(), self.name, self.me);
         self.is_started = true;
         ringwright::spawn(async move {
@@ -212,7 +212,7 @@ fn resources_move_in_order_for_standby_and_leaving_and_say_why() {
             && text.contains("node 2: on standby; +100 by a location constraint"),
         "{text}"
     );
-    lab.on(1, async |node| node.leave().await);
+    lab.on(1, async |node| node.shutdown().await);
     assert_eq!(
         world.take_calls(),
         "stop worker 1, stop ip 1, start ip 3, start worker 3"
@@ -340,7 +340,7 @@ fn only_the_tie_breaker_goes_on_alone_and_replicas_still_need_a_majority() {
         [(true, false), (false, false)]
     );
     world.take_calls();
-    lab.on(1, async |node| node.leave().await);
+    lab.on(1, async |node| node.shutdown().await);
     assert_eq!(world.take_calls(), "stop worker 1, stop ip 1");
 }
 
@@ -406,7 +406,7 @@ fn a_start_without_one_node_says_that_it_waits_for_leases() {
 fn a_damaged_ring_sequence_is_refused_before_it_reaches_a_token() {
     let world = World::default();
     let mut lab = world.settle(3, |me| world.node(me, 3));
-    lab.on(2, async |node| node.leave().await);
+    lab.on(2, async |node| node.shutdown().await);
     lab.hosts
         .disk(&name(2))
         .corrupt("/data/ringid_2", |bytes| bytes[5] ^= 1);

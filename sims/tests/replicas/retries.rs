@@ -80,12 +80,17 @@ fn a_command_with_a_guard_and_an_id_obeys_both() {
     let [early, late] = [0, 0].map(|index| lab.request_id(&lists[index]));
     let win = |lab: &mut Lab, id| {
         lab.on(id, async |node| {
-            node.lead("writer").await.unwrap().won().await.unwrap()
+            node.campaign("writer")
+                .await
+                .unwrap()
+                .elected()
+                .await
+                .unwrap()
         })
     };
     let add = |lab: &mut Lab,
                index: usize,
-               guard: &ringwright::replication::LeaseGuard,
+               guard: &ringwright::replication::OwnerGuard,
                id,
                text: &'static str| {
         let (super::HostReplica(host, list), guard) = (&lists[index], guard.clone());

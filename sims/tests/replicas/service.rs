@@ -6,8 +6,8 @@ use std::io;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, Earlier, LogCondition, OpenError, Refusal, ReplicatedNode, State,
-    UnavailabilityReason,
+    ApplyError, ClusterError, LogCondition, OldSnapshot, OpenError, Refusal, ReplicatedNode,
+    StateMachine, UnavailabilityReason,
 };
 use ringwright::{Ended, FailureDetection};
 use serde::{Deserialize, Serialize};
@@ -47,7 +47,7 @@ thread_local! {
 #[derive(Default, Serialize, Deserialize)]
 struct Uneven(Vec<String>);
 
-impl State for Uneven {
+impl StateMachine for Uneven {
     type Command = String;
     type Reply = usize;
 
@@ -105,7 +105,7 @@ fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
     assert_eq!(stalled.len(), 1);
     assert_eq!(lab.add(others[0], "b"), Ok(2));
     assert_eq!(
-        lab.call(stalled[0], async |it| it.peek(|it| it.0.len()).await),
+        lab.call(stalled[0], async |it| it.read_local(|it| it.0.len()).await),
         Ok(0)
     );
     let past = others.iter().map(|it| it.0).collect();
@@ -136,7 +136,7 @@ struct Counted {
     version: u32,
 }
 
-impl State for Counted {
+impl StateMachine for Counted {
     type Command = String;
     type Reply = usize;
 
@@ -152,7 +152,7 @@ impl State for Counted {
         self.texts.len()
     }
 
-    fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
+    fn migrate(earlier: OldSnapshot<'_>) -> io::Result<Self> {
         let List(texts) = earlier.read()?;
         let bytes = texts.iter().map(String::len).sum();
         Ok(Self {
@@ -167,7 +167,7 @@ impl State for Counted {
 #[derive(Default, Serialize, Deserialize)]
 struct Careless(Vec<(String, Option<u8>)>);
 
-impl State for Careless {
+impl StateMachine for Careless {
     type Command = String;
     type Reply = usize;
 

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replication::{Replication, Waiting};
+use ringwright::replication::{ReplicaBuilder, Waiting};
 use tokio::time::{Instant, sleep};
 
 use super::{HostReplica, Lab, List, name};
@@ -68,7 +68,7 @@ fn a_follower_that_limps_costs_the_others_a_read_lease_at_most() {
     for rhythm in [(90, 10), (980, 20), (2900, 100), (12_000, 3000)] {
         let mut lab = Lab::new(3, 1);
         let lists = [1, 2, 3].map(|id| {
-            lab.open_with(id, List::default(), Replication::read_leases)
+            lab.open_with(id, List::default(), ReplicaBuilder::read_leases)
                 .unwrap()
         });
         lab.add(&lists[0], "first").unwrap();
@@ -126,7 +126,8 @@ fn writes_go_on_while_the_sequencer_is_paused_and_another_host_is_far() {
 fn by_default_a_node_that_was_just_cut_off_answers_no_read() {
     for uses_leases in [false, true] {
         let mut lab = Lab::new(3, 1);
-        let choose = move |it: Replication<List>| if uses_leases { it.read_leases() } else { it };
+        let choose =
+            move |it: ReplicaBuilder<List>| if uses_leases { it.read_leases() } else { it };
         let lists = [1, 2, 3].map(|id| lab.open_with(id, List::default(), choose).unwrap());
         lab.add(&lists[0], "first").unwrap();
         lab.call(&lists[0], async |it| it.read(|_| ()).await)

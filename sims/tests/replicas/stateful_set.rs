@@ -14,7 +14,7 @@ fn pod(me: u32) -> Builder<Replicated> {
     let peers = (1..=3).chain((me > 3).then_some(me));
     builder(me, 3)
         .peers(peers.map(|id| (id, name(id))))
-        .found_on_request()
+        .bootstrap_on_request()
 }
 
 /// Returns three pods that an operator has made a cluster, and four that don't run yet.
@@ -23,7 +23,7 @@ fn founded() -> (Lab, [HostReplica<List>; 3]) {
     (4..=7).for_each(|id| lab.sim.crash(name(id)));
     let lists = lab.lists();
     assert!(is_unfounded(&mut lab, &lists[0]));
-    lab.on(2, async |node| node.found().await.unwrap());
+    lab.on(2, async |node| node.bootstrap().await.unwrap());
     assert_eq!(lab.add(&lists[0], "a"), Ok(1));
     (lab, lists)
 }
@@ -113,13 +113,13 @@ fn restore_with_a_setting_that_stays() {
         }
         lists = [1, 2, 3].map(|id| open(&mut lab, id));
         assert!(is_unfounded(&mut lab, &lists[0]));
-        lab.on(1, async |node| node.found().await.unwrap());
+        lab.on(1, async |node| node.bootstrap().await.unwrap());
         assert_eq!(lab.add(&lists[1], "b"), Ok(2));
         let token = lab.on(1, async |node| {
-            node.lead("indexer")
+            node.campaign("indexer")
                 .await
                 .unwrap()
-                .won()
+                .elected()
                 .await
                 .unwrap()
                 .token()

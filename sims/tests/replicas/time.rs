@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringwright::replication::State;
+use ringwright::replication::StateMachine;
 use serde::{Deserialize, Serialize};
 
 use super::{HostReplica, Lab, name};
@@ -20,7 +20,7 @@ struct Key {
     wakeups: u32,
 }
 
-impl State for Key {
+impl StateMachine for Key {
     type Command = Option<Duration>;
     /// The agreed time.
     type Reply = Duration;
@@ -121,7 +121,7 @@ fn a_replica_outlasts_a_panic_of_its_timer() {
 #[derive(Serialize, Deserialize)]
 struct Faulty;
 
-impl State for Faulty {
+impl StateMachine for Faulty {
     /// True for the timer's command.
     type Command = bool;
     type Reply = ();

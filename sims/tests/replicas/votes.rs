@@ -218,7 +218,7 @@ fn a_damaged_replica_that_a_new_cluster_has_no_record_of_is_recovered_from_a_bac
     disk.flush();
     lab.reboot(1);
     let restored = lab.open_with(1, List::default(), |it| it.restore("/backup"));
-    lab.on(1, async |node| node.found().await).unwrap();
+    lab.on(1, async |node| node.bootstrap().await).unwrap();
     lab.pass(SECOND * 5);
     assert_eq!(lab.recover(1, [1]).unwrap().commands["list"], 1);
     assert_eq!(lab.read(&restored.unwrap()).unwrap(), ["a"]);

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 
-use ringwright::replication::{LeaseGuard, Replica, ReplicatedNode, State};
+use ringwright::replication::{OwnerGuard, Replica, ReplicatedNode, StateMachine};
 use ringwright_turmoil::{Search, Trial};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -49,7 +49,7 @@ enum Command {
     Exported(Vec<u64>),
 }
 
-impl State for Ledger {
+impl StateMachine for Ledger {
     type Command = Command;
     type Reply = u64;
 
@@ -164,7 +164,7 @@ impl Database {
 
 async fn export(
     shard: u64,
-    guard: &LeaseGuard,
+    guard: &OwnerGuard,
     ledger: &Replica<Ledger>,
     cache: &RefCell<BTreeMap<u64, u64>>,
     bug: Bug,
@@ -207,7 +207,7 @@ async fn handle(ledger: Replica<Ledger>, request: Vec<u64>, bug: Bug) -> Option<
             Some(ledger.apply(Command::Deposit(id, bug)).await.unwrap())
         }
         (Some(&id), _) => ledger.apply(Command::Deposit(id, bug)).await.ok(),
-        (None, Bug::StaleRead) => ledger.peek(|it| it.total).await.ok(),
+        (None, Bug::StaleRead) => ledger.read_local(|it| it.total).await.ok(),
         (None, _) => ledger.read(|it| it.total).await.ok(),
     }
 }
@@ -215,12 +215,12 @@ async fn handle(ledger: Replica<Ledger>, request: Vec<u64>, bug: Bug) -> Option<
 async fn serve(node: &ReplicatedNode, bug: Bug) -> turmoil::Result {
     let ledger = node.replica("ledger", Ledger::default()).await?;
     let (leadership, mut shards) = (
-        node.lead("reports").await?,
-        node.assign("export", 0..SHARDS).await?,
+        node.campaign("reports").await?,
+        node.shards("export", 0..SHARDS).await?,
     );
     let reports = async {
         let mut database = Connection::to_database(bug);
-        while let Ok(guard) = leadership.won().await {
+        while let Ok(guard) = leadership.elected().await {
             if let Some(last) = database.ask(&[REPORTS, guard.token()]).await
                 && guard.is_valid()
             {
@@ -296,7 +296,7 @@ fn scenario(trial: &mut Trial, bug: Bug) -> turmoil::Result {
             loop {
                 let node = start(me).await?;
                 let _ = serve(&node, bug).await;
-                node.leave().await;
+                node.shutdown().await;
                 sleep(1000 * MS).await;
             }
         });

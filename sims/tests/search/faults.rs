@@ -153,7 +153,7 @@ fn faults_wait_for_work_aim_at_it_and_spare_only_nodes() {
                 }
                 let (counter, _leadership) = (
                     node.replica("counter", Counter::default()).await?,
-                    node.lead("leader").await?,
+                    node.campaign("leader").await?,
                 );
                 loop {
                     let _ = counter.apply(()).await;

@@ -30,7 +30,7 @@ async fn clerk(me: u32, issued: Notes, is_mended: bool) -> turmoil::Result {
                 sleep(Duration::from_millis(300)).await;
             }
         }
-        node.leave().await;
+        node.shutdown().await;
         sleep(Duration::from_secs(1)).await;
     }
 }

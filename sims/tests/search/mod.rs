@@ -10,7 +10,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use ringwright::Node;
-use ringwright::replication::{ReplicatedNode, State};
+use ringwright::replication::{ReplicatedNode, StateMachine};
 use ringwright_turmoil::Trial;
 use serde::{Deserialize, Serialize};
 
@@ -19,7 +19,7 @@ const MS: Duration = Duration::from_millis(1);
 #[derive(Default, Serialize, Deserialize)]
 struct Counter(u64);
 
-impl State for Counter {
+impl StateMachine for Counter {
     type Command = ();
     type Reply = u64;
 

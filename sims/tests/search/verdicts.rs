@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ringwright::Node;
-use ringwright::replication::State;
+use ringwright::replication::StateMachine;
 use ringwright_turmoil::{FaultKind as K, Search, SimHosts};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
@@ -112,7 +112,7 @@ thread_local! {
     static CALLS: Cell<u64> = const { Cell::new(0) };
 }
 
-impl State for Moody {
+impl StateMachine for Moody {
     type Command = bool;
     type Reply = ();
 
@@ -170,8 +170,8 @@ fn tasks_on_one_guard_or_on_the_members_wake_in_the_same_order_each_time() {
                     }
                 });
             }
-            let leadership = node.lead("leader").await?;
-            for (task, guard) in vec![leadership.won().await?; 8].into_iter().enumerate() {
+            let leadership = node.campaign("leader").await?;
+            for (task, guard) in vec![leadership.elected().await?; 8].into_iter().enumerate() {
                 tokio::spawn(async move {
                     guard.ending().await;
                     tracing::info!(task);

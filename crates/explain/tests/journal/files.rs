@@ -31,9 +31,9 @@ fn play(path: &Path) -> Outcome {
 
 /// All of a node's visible state.
 #[derive(Debug, PartialEq)]
-struct State(Vec<String>);
+struct StateMachine(Vec<String>);
 
-impl State {
+impl StateMachine {
     fn new(node: &Stack) -> Self {
         let maps = [node.cmap(), node.cmap_stats()];
         let keys = maps
@@ -59,8 +59,8 @@ async fn a_replay_reaches_the_recorded_state() {
         let one = start(test, 1, Some(Journal::create(&path, 0).unwrap()));
         let [_two, three] = [2, 3].map(|me| start(test, me, None));
         one.until(in_ring_of(&[1, 2, 3])).await.unwrap();
-        let mut session = one.join(group()).await.unwrap();
-        let mut far = three.join(group()).await.unwrap();
+        let mut session = one.join_group(group()).await.unwrap();
+        let mut far = three.join_group(group()).await.unwrap();
         members(&mut session, 2).await;
         for text in 0..200 {
             far.send(text.to_string()).await.unwrap();
@@ -69,16 +69,16 @@ async fn a_replay_reaches_the_recorded_state() {
         messages(&mut session, 400).await;
         messages(&mut far, 400).await;
         drop(far);
-        assert!(matches!(three.leave().await, Ended::Left));
+        assert!(matches!(three.shutdown().await, Ended::Left));
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let shown = one.query(State::new).await.unwrap();
+        let shown = one.query(StateMachine::new).await.unwrap();
         drop(session);
-        assert!(matches!(one.leave().await, Ended::Left));
+        assert!(matches!(one.shutdown().await, Ended::Left));
 
         let mut seen = false;
         let outcome = replay(&parts(&path).unwrap(), |step| {
             if let (ReplayEvent::Input(_), Some(node)) = (step.event, step.node) {
-                seen |= State::new(node) == shown;
+                seen |= StateMachine::new(node) == shown;
             }
         });
         assert!(seen, "no replayed state is {shown:?}");
@@ -106,7 +106,7 @@ async fn a_replay_reaches_the_recorded_state() {
 #[derive(Default, serde::Serialize, serde::Deserialize)]
 struct Total(usize);
 
-impl ringwright::replication::State for Total {
+impl ringwright::replication::StateMachine for Total {
     type Command = String;
     type Reply = usize;
 
@@ -135,17 +135,17 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
                     .unwrap(),
             );
         }
-        let leadership = nodes[0].lead("adder").await.unwrap();
+        let leadership = nodes[0].campaign("adder").await.unwrap();
         let mut total = 0;
         while total < 2_000_000 {
             // A busy machine may lose a lease, or be late.
-            let term = leadership.won().await.unwrap();
+            let term = leadership.elected().await.unwrap();
             total = replicas[0]
                 .apply_as(&term, "x".repeat(20_000))
                 .await
                 .unwrap_or(total);
         }
-        nodes[0].leave().await;
+        nodes[0].shutdown().await;
 
         let (files, mut applies) = (parts(&path).unwrap(), 0);
         let outcome = replay(&files, |step| {
@@ -178,7 +178,7 @@ async fn each_part_can_be_replayed_alone() {
         );
         let _two = start(test, 2, None);
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let mut session = one.join(group()).await.unwrap();
+        let mut session = one.join_group(group()).await.unwrap();
         members(&mut session, 1).await;
         for text in 0..70 {
             for _ in 0..10 {
@@ -187,7 +187,7 @@ async fn each_part_can_be_replayed_alone() {
             messages(&mut session, 10).await;
         }
         drop(session);
-        one.leave().await;
+        one.shutdown().await;
 
         let files = parts(&path).unwrap();
         let total: u64 = files
@@ -233,7 +233,7 @@ async fn a_restarted_node_keeps_the_earlier_parts() {
                 second.contains("another process is writing this journal"),
                 "{second}"
             );
-            one.leave().await;
+            one.shutdown().await;
             let outcome = play(&path);
             assert!(outcome.is_exact(), "{outcome:?}");
             assert_eq!((outcome.lives, outcome.parts), (life, life));
@@ -276,12 +276,12 @@ async fn a_failed_disk_only_ends_the_journal() {
         let one = start(test, 1, Some(journal));
         let _two = start(test, 2, None);
         one.until(in_ring_of(&[1, 2])).await.unwrap();
-        let mut session = one.join(group()).await.unwrap();
+        let mut session = one.join_group(group()).await.unwrap();
         for _ in 0..400 {
             session.send(vec![1; 50_000]).await.unwrap();
         }
         messages_counted(&mut session, 400).await;
-        assert!(matches!(one.leave().await, Ended::Left));
+        assert!(matches!(one.shutdown().await, Ended::Left));
     })
     .await
     .unwrap();

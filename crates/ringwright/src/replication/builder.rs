@@ -23,7 +23,7 @@ pub struct Replicated {
     previous_key: Option<Secret>,
     /// See [`Builder::data`].
     data: Vec<u8>,
-    /// True if only [`ReplicatedNode::found`] founds a cluster.
+    /// True if only [`ReplicatedNode::bootstrap`] founds a cluster.
     founds_on_request: bool,
     /// See [`Builder::hang_timeout`].
     hang_timeout: Duration,
@@ -38,7 +38,7 @@ impl Builder {
     ///
     /// Starting all [listed nodes](Builder::peers) with empty directories founds a cluster, with
     /// these nodes as its voters. A node that lists only itself and has a directory needs
-    /// [`ReplicatedNode::found`] instead, because it can't tell its first start from the loss of
+    /// [`ReplicatedNode::bootstrap`] instead, because it can't tell its first start from the loss of
     /// its disk. Afterwards the list of peers that the cluster has agreed on is in force, and the
     /// builder's list only says where to look for the other nodes. A majority of the voters has
     /// quorum.
@@ -64,11 +64,11 @@ impl Builder {
 }
 
 impl Builder<Replicated> {
-    /// Allows only [`ReplicatedNode::found`] to found a cluster. Use this in production.
+    /// Allows only [`ReplicatedNode::bootstrap`] to found a cluster. Use this in production.
     ///
     /// If all listed nodes lose their disks or get the wrong volumes, they then wait for an operator instead of starting a new, empty
     /// cluster. Such a cluster can also grow to any size without restarts.
-    pub fn found_on_request(mut self) -> Self {
+    pub fn bootstrap_on_request(mut self) -> Self {
         self.kind.founds_on_request = true;
         self
     }

@@ -82,14 +82,14 @@ pub enum Refusal {
     /// The node with this id was started with an old list of peers, and the nodes on that list would no longer be a majority of the
     /// cluster. If they lost their disks, they could found a second cluster.
     #[error(
-        "restart node {0} with the present peers in its list first, or with `found_on_request`: with its old list, it could found a second cluster after losing its disk"
+        "restart node {0} with the present peers in its list first, or with `bootstrap_on_request`: with its old list, it could found a second cluster after losing its disk"
     )]
     Outgrown(u32),
     /// The node belongs to a cluster already, so there is none to found.
     #[error(
-        "this node belongs to a cluster already: `found` is only for the very first start, never for each start"
+        "this node belongs to a cluster already: `bootstrap` is only for the very first start, never for each start"
     )]
-    AlreadyFounded,
+    AlreadyBootstrapped,
     /// There would be no voter.
     #[error("at least one voter is needed")]
     NoVoter,

@@ -4,16 +4,16 @@
 //! ```no_run
 //! # #[derive(Default, serde::Serialize, serde::Deserialize)]
 //! # struct Locks;
-//! # impl ringwright::replication::State for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
+//! # impl ringwright::replication::StateMachine for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
 //! # use ringwright::Node;
 //! # async fn run(secret: &[u8], directory: &str, command: ()) -> Result<(), Box<dyn std::error::Error>> {
 //! let node = Node::builder(1)
 //!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
 //!     .key(secret).store(directory).replication().start().await?;
 //! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let guard = node.lead("indexer").await?.won().await?;         // returns once this node leads
+//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
 //! locks.apply_as(&guard, command).await?;                       // refused if it no longer leads
-//! let mut mine = node.assign("shards", 0..48).await?;           // each shard has at most one owner
+//! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
 //! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
 //! # Ok(())
 //! # }
@@ -21,10 +21,10 @@
 //!
 //! | for | see |
 //! |---|---|
-//! | one leader | [`ReplicatedNode::lead`], [`ReplicatedNode::leader`], [`LeaseGuard`] |
-//! | work that is spread over the nodes | [`ReplicatedNode::assign`] |
-//! | state that loses no acknowledged command | [`ReplicatedNode::replica`], [`State`], [`Storage`] |
-//! | founding, growing, shrinking, replacing | [`ReplicatedNode::found`], [`ReplicatedNode::add_peer`], [`ReplicatedNode::remove_peer`], [`ReplicatedNode::recover`] |
+//! | one leader | [`ReplicatedNode::campaign`], [`ReplicatedNode::watch_leader`], [`OwnerGuard`] |
+//! | work that is spread over the nodes | [`ReplicatedNode::shards`] |
+//! | state that loses no acknowledged command | [`ReplicatedNode::replica`], [`StateMachine`], [`Storage`] |
+//! | founding, growing, shrinking, replacing | [`ReplicatedNode::bootstrap`], [`ReplicatedNode::add_peer`], [`ReplicatedNode::remove_peer`], [`ReplicatedNode::recover`] |
 //! | running it in production | [`ReplicatedNode::readiness`], [`ReplicatedNode::metrics`], [`ReplicatedNode::drain`], [`ReplicatedNode::change_key`] |
 //!
 //! Your states, and the closures that read them, run on your tokio runtime.
@@ -33,7 +33,7 @@
 //! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
 //!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Replica::apply_once`] makes a retry safe.
 //! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
-//! * **Owners.** A leadership or a shard has at most one valid [`LeaseGuard`] holder, if the clocks' rates differ by less than 3 % and no
+//! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the clocks' rates differ by less than 3 % and no
 //!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
 //! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first start needs all of them. Use at least three.
 //! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one machine at a time. Forcing a minority to go
@@ -58,14 +58,14 @@ use crate::Builder;
 
 pub use builder::Replicated;
 pub use cluster::{
-    Assigning, Assignment, ClusterError, Leader, Leadership, LeaseGuard, Owner, Peers, Recovered,
+    Candidacy, ClusterError, Leader, Owner, OwnerGuard, Peers, Recovered, Shards, ShardsBuilder,
 };
 pub use error::{Effect, Refusal, Waiting};
 pub use health::ReadinessError;
 pub use node::ReplicatedNode;
 pub use replica::{
-    ApplyError, Change, Changes, ChangesError, Checkpoint, Earlier, Machine, OpenError, Replica,
-    Replication, State, Storage, WithStorage,
+    ApplyError, Change, Changes, ChangesError, Checkpoint, Machine, OldSnapshot, OpenError,
+    Replica, ReplicaBuilder, StateMachine, Storage, WithStorage,
 };
 pub use ringwright_replica::{
     CommandExcerpt, Failure, LogCondition, NotReady, ParseRequestIdError, RequestId, Status,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use ringwright_runtime::BoxFuture;
 use tokio::sync::Mutex;
 
-use super::guard::Guard;
+use super::guard::ResourceGuard;
 
 /// The result of an agent's method, or of fencing. The error's text goes to the logs of all nodes, and to [`Node::why`](crate::Node::why).
 pub type Result<T = (), E = Box<dyn std::error::Error + Send + Sync>> = std::result::Result<T, E>;
@@ -21,7 +21,7 @@ pub trait Agent: Send + 'static {
     ///
     /// # Errors
     /// After an error, the resource is stopped, and started on another node.
-    fn start(&mut self, guard: Guard) -> impl Future<Output = Result> + Send;
+    fn start(&mut self, guard: ResourceGuard) -> impl Future<Output = Result> + Send;
 
     /// Stops the resource, and succeeds if it is stopped already. A stop follows every start, also a failed start and a lost lease.
     ///
@@ -45,7 +45,7 @@ pub trait Agent: Send + 'static {
 /// A call of one of an agent's methods.
 pub(super) enum Call {
     /// [`Agent::start`].
-    Start(Guard),
+    Start(ResourceGuard),
     /// [`Agent::stop`].
     Stop,
     /// [`Agent::monitor`].

@@ -1,4 +1,4 @@
-//! [`Guard`], which tells a running resource whether it may still act.
+//! [`ResourceGuard`], which tells a running resource whether it may still act.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -8,13 +8,13 @@ use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
 /// A resource's right to run on this node, from one [start](super::Agent::start) to the next stop. It has the methods of a leader's
-/// [`LeaseGuard`](crate::LeaseGuard), but rests on quorum instead of a majority of the voters. Dropping it changes nothing.
+/// [`OwnerGuard`](crate::OwnerGuard), but rests on quorum instead of a majority of the voters. Dropping it changes nothing.
 ///
-/// A [leased](super::Resource::leased) resource must check [`Guard::is_valid`] before each action. A process may be paused just after that
-/// check, so a system that must never accept a late write also has to check the [fencing token](Guard::token). The guard of an unleased
+/// A [leased](super::Resource::leased) resource must check [`ResourceGuard::is_valid`] before each action. A process may be paused just after that
+/// check, so a system that must never accept a late write also has to check the [fencing token](ResourceGuard::token). The guard of an unleased
 /// resource stays valid until the resource has been stopped, or the node has ended.
 #[derive(Clone, Debug)]
-pub struct Guard {
+pub struct ResourceGuard {
     /// The fencing token.
     pub(super) token: u64,
     /// The lease, which the node's thread renews.
@@ -93,7 +93,7 @@ impl Lease {
     }
 }
 
-impl Guard {
+impl ResourceGuard {
     /// Returns the fencing token, which is higher than the token of every other node that has run this resource before. It can't be
     /// compared with the tokens of leaders and shards.
     ///

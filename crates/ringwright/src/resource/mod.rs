@@ -24,7 +24,7 @@
 //! | two nodes with fencing | 13 s, or 18 s if the first node is lost, and the time that fencing takes |
 //! | three nodes, a resource that isn't leased | 16 s, and the time that fencing takes |
 //!
-//! [`Builder::token_timeout`] shortens the long times. [`Node::leave`] and [`Node::set_standby`] wait for no timer.
+//! [`Builder::token_timeout`] shortens the long times. [`Node::shutdown`] and [`Node::set_standby`] wait for no timer.
 //!
 //! If a cluster starts while a node is missing, the first resources start after about 15 s. The missing node may hold leases of which the
 //! others know nothing, so they wait for the longest possible lease.
@@ -53,7 +53,7 @@ use crate::{Builder, Ended, Node, Quorum};
 use address::Addresses;
 pub use agent::{Agent, Result};
 use agent::{FenceCallback, SharedAgent};
-pub use guard::Guard;
+pub use guard::ResourceGuard;
 pub(crate) use runner::Message;
 use runner::Runner;
 
@@ -199,7 +199,7 @@ impl<K> Builder<K> {
     /// Sets the function that *fences* the node with a given id: it switches that node's machine off or resets it, for example through a
     /// cloud's API. It must return `Ok` only once nothing runs there any more. An error, or no answer within a minute, is retried.
     ///
-    /// Every node that disappears without [leaving](Node::leave) is fenced, unless it returns within some seconds. So is a node that hasn't
+    /// Every node that disappears without [leaving](Node::shutdown) is fenced, unless it returns within some seconds. So is a node that hasn't
     /// appeared 20 s after the others have gained quorum, and a node that can't stop an [unleased](Resource::unleased) resource.
     pub fn fencing<F: Future<Output = Result> + Send + 'static>(
         mut self,

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use tracing::{error, warn};
 
 use super::agent::{Call, FenceCallback, Result, SharedAgent};
-use super::guard::{Guard, Lease};
+use super::guard::{Lease, ResourceGuard};
 
 /// How many messages may wait for the event loop before their senders have to wait.
 const MESSAGES_MAX: usize = 64;
@@ -129,7 +129,7 @@ impl Runner {
     fn run(&mut self, clock: Clock, id: TaskId, task: Task, limit: Duration, node: &mut Node) {
         let (call, resource) = match task {
             Task::Start { resource, token } => (
-                Call::Start(Guard {
+                Call::Start(ResourceGuard {
                     token,
                     lease: self.leases[&resource].clone(),
                 }),

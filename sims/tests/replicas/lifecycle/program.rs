@@ -6,7 +6,9 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, Earlier, OpenError, Replica, ReplicatedNode, State};
+use ringwright::replication::{
+    ApplyError, OldSnapshot, OpenError, Replica, ReplicatedNode, StateMachine,
+};
 use ringwright::{BuildError, Ended, Node};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
@@ -39,7 +41,7 @@ struct Book<const VERSION: u32, const PANICS: bool> {
     counted: u32,
 }
 
-impl<const VERSION: u32, const PANICS: bool> State for Book<VERSION, PANICS> {
+impl<const VERSION: u32, const PANICS: bool> StateMachine for Book<VERSION, PANICS> {
     /// A number, and padding that fills disks.
     type Command = (u64, String);
     type Reply = usize;
@@ -56,7 +58,7 @@ impl<const VERSION: u32, const PANICS: bool> State for Book<VERSION, PANICS> {
         self.numbers.len()
     }
 
-    fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
+    fn migrate(earlier: OldSnapshot<'_>) -> io::Result<Self> {
         if earlier.version() < VERSION {
             earlier.read()
         } else {
@@ -173,7 +175,7 @@ impl Program {
             let builder = Node::builder(self.me)
                 .replication()
                 .key([7; 32])
-                .found_on_request();
+                .bootstrap_on_request();
             let started = builder
                 .store(self.host(|host| host.directory()))
                 .peers(peers.into_iter().map(|id| (id, super::name(id))))
@@ -209,7 +211,7 @@ impl Program {
             });
             let newest = *self.shared.borrow().peers.last().unwrap();
             if self.shared.borrow().wants_founding && self.me == newest {
-                self.checked(node.found().await);
+                self.checked(node.bootstrap().await);
                 self.shared.borrow_mut().wants_founding = false;
             } else if known.has_majority && !known.addresses.contains_key(&newest) {
                 let _ = timeout(POLL * 10, node.add_peer(newest, super::name(newest))).await;
@@ -269,7 +271,7 @@ impl Program {
         };
         tokio::select! {
             biased;
-            ended = self.peek(&book) => Some(ended),
+            ended = self.read_local(&book) => Some(ended),
             () = self.write(&book) => None,
             () = self.read(&book) => None,
             () = self.back_up(&book) => None,
@@ -277,9 +279,9 @@ impl Program {
     }
 
     /// Checks local reads until the replica ends, and returns the reason.
-    async fn peek<const V: u32, const P: bool>(&self, book: &Replica<Book<V, P>>) -> Ended {
+    async fn read_local<const V: u32, const P: bool>(&self, book: &Replica<Book<V, P>>) -> Ended {
         loop {
-            match timeout(POLL, book.peek(|it| it.numbers.len())).await {
+            match timeout(POLL, book.read_local(|it| it.numbers.len())).await {
                 Ok(Ok(len)) => {
                     let before = self.host(|it| std::mem::replace(&mut it.peeked, len));
                     self.shared

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use clap::Args;
 use ringwright::Node;
-use ringwright::replication::{Replica, State};
+use ringwright::replication::{Replica, StateMachine};
 use ringwright_conf::term::{Failure, Outcome};
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,7 @@ const PUT: &str = r#"{"key":"a2V5","value":"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2
 #[derive(Default, Serialize, Deserialize)]
 struct Register(Vec<u8>);
 
-impl State for Register {
+impl StateMachine for Register {
     type Command = Vec<u8>;
     type Reply = ();
 

@@ -55,7 +55,7 @@ pub(crate) fn run(load: &Load) -> Outcome {
     runtime.block_on(async {
         let node = start(load.node)?;
         let result = embedded(load, &node).await;
-        node.leave().await;
+        node.shutdown().await;
         result
     })?;
     Ok(ExitCode::SUCCESS)
@@ -129,7 +129,7 @@ async fn send(
     rate: Option<f64>,
 ) -> Result<Sent, Failure> {
     let group = GroupName::new(GROUP.as_bytes()).map_err(Failure::new)?;
-    let mut session = node.join(group).await.map_err(Failure::new)?;
+    let mut session = node.join_group(group).await.map_err(Failure::new)?;
     // The first event is our own join: everything of the previous size has been delivered.
     session.recv().await.map_err(Failure::new)?;
     let (sender, me) = (session.sender().clone(), session.process());

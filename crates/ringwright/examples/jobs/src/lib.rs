@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replication::{Replica, State};
+use ringwright::replication::{Replica, StateMachine};
 use serde::{Deserialize, Serialize};
 
 /// Maximum time for a job.
@@ -33,7 +33,7 @@ pub enum Command {
     Done(u64, u32),
 }
 
-impl State for Jobs {
+impl StateMachine for Jobs {
     type Command = Command;
     /// The taken job: the arguments for `Done`, and the job itself.
     type Reply = Option<(u64, u32, String)>;

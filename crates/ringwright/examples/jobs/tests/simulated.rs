@@ -36,7 +36,7 @@ async fn worker(me: u32, observed: Observed) -> turmoil::Result {
     let (queue, done, mut changes) = (jobs.clone(), observed.done, jobs.watch());
     tokio::spawn(async move {
         while changes.changed().await.is_ok() {
-            if let Ok(list) = queue.peek(|jobs| jobs.done.clone()).await {
+            if let Ok(list) = queue.read_local(|jobs| jobs.done.clone()).await {
                 done.send_if_modified(|known| {
                     let is_longer = list.len() > known.len();
                     if is_longer {

@@ -183,7 +183,7 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         _ = terminate.recv() => {}
         _ = interrupt.recv() => {}
     }
-    node.leave().await;
+    node.shutdown().await;
     Ok(())
 }
 

@@ -65,11 +65,11 @@ impl Member {
         let view = if request.serializable
             && self
                 .replica
-                .peek(|it| it.revision() > 1)
+                .read_local(|it| it.revision() > 1)
                 .await
                 .map_err(unavailable)?
         {
-            self.replica.peek(|it| it.view()).await
+            self.replica.read_local(|it| it.view()).await
         } else {
             self.replica.read(|it| it.view()).await
         };
@@ -210,7 +210,7 @@ impl Member {
         let status = self.replica.status().await.map_err(unavailable)?;
         let (revision, size) = self
             .replica
-            .peek(|it| (it.revision(), it.size()))
+            .read_local(|it| (it.revision(), it.size()))
             .await
             .map_err(unavailable)?;
         Ok(PbStatusResponse {

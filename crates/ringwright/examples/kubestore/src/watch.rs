@@ -184,7 +184,7 @@ impl Stream {
                 None => self
                     .member
                     .replica
-                    .peek(|it| it.view())
+                    .read_local(|it| it.view())
                     .await
                     .map_err(unavailable)??,
             };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replication::{ReplicatedNode, ApplyError, Earlier, ClusterError, Replica, State};
+use ringwright::replication::{ReplicatedNode, ApplyError, OldSnapshot, ClusterError, Replica, StateMachine};
 use serde::{Deserialize, Serialize};
 
 /// The replicated state.
@@ -45,14 +45,14 @@ pub enum Denied {
     HeldBy(u64),
 }
 
-impl State for Locks {
+impl StateMachine for Locks {
     type Command = Command;
     /// The new session, the lock's token, or another number that only rises.
     type Reply = Result<u64, Denied>;
 
     const VERSION: u32 = if cfg!(feature = "next-release") { 1 } else { 0 };
 
-    fn migrate(earlier: Earlier<'_>) -> std::io::Result<Self> {
+    fn migrate(earlier: OldSnapshot<'_>) -> std::io::Result<Self> {
         // Both versions have the same fields. A real release would convert the earlier fields here.
         earlier.read()
     }
@@ -118,9 +118,9 @@ pub async fn wait_for_lock(locks: &Replica<Locks>, name: &str, session: u64) -> 
 
 /// Prints the number of sessions and locks once a minute, on one instance only: the leader. Returns when the node has ended.
 pub async fn report(node: &ReplicatedNode, locks: &Replica<Locks>) -> Result<(), ClusterError> {
-    let candidacy = node.lead("reporter").await?;
+    let candidacy = node.campaign("reporter").await?;
     loop {
-        let guard = candidacy.won().await?;
+        let guard = candidacy.elected().await?;
         while tokio::time::timeout(Duration::from_secs(60), guard.ending()).await.is_err() {
             if let Ok((sessions, held)) = locks.read(|it| (it.sessions.len(), it.held.len())).await {
                 println!("{sessions} sessions hold {held} locks");

@@ -79,7 +79,7 @@ async fn metrics(State(app): App) -> Answer {
 
 async fn members(State(app): App) -> Answer {
     let members = app.node.watch_peers().borrow().clone();
-    let leader = app.node.leader("reporter").await.map_err(failed)?.now().map(|it| it.node);
+    let leader = app.node.watch_leader("reporter").await.map_err(failed)?.now().map(|it| it.node);
     let line = |(id, http): (&u32, &Vec<u8>)| {
         let role = if leader == Some(*id) {
             "leader"
@@ -117,7 +117,7 @@ fn clients() -> Router<Service> {
 }
 
 fn operators() -> Router<Service> {
-    let found = async |app: App| app.node.found().await.map_err(failed);
+    let bootstrap = async |app: App| app.node.bootstrap().await.map_err(failed);
     let add = async |app: App, Path(id), address: String| app.node.add_peer(id, address).await.map_err(failed);
     let remove = async |app: App, Path(id)| app.node.remove_peer(id).await.map_err(failed);
     let key = async |app: App, key: Bytes| app.node.change_key(key).await.map_err(failed);
@@ -127,7 +127,7 @@ fn operators() -> Router<Service> {
         Ok(format!("{} has the commands up to index {index}\n", path.display()))
     };
     Router::new()
-        .route("/found", post(found))
+        .route("/bootstrap", post(bootstrap))
         .route("/peers/{id}", put(add).delete(remove))
         .route("/key", put(key))
         .route("/backup", post(backup))
@@ -152,8 +152,8 @@ async fn main() -> Result<(), Box<dyn Error>> {
     if let Ok(path) = var("LOCKD_SOCKET") {
         builder = builder.admin_socket(path);
     }
-    if var("LOCKD_FOUND_ON_REQUEST").is_ok() {
-        builder = builder.found_on_request();
+    if var("LOCKD_BOOTSTRAP_ON_REQUEST").is_ok() {
+        builder = builder.bootstrap_on_request();
     }
     if let Ok(file) = var("LOCKD_PREVIOUS_KEY") {
         builder = builder.previous_key(std::fs::read(file)?);
@@ -185,6 +185,6 @@ async fn main() -> Result<(), Box<dyn Error>> {
         ended = axum::serve(private, operators().with_state(app)) => ended?,
         ended = report(&node, &locks) => ended.map_err(|error| error.to_string())?,
     }
-    node.leave().await;
+    node.shutdown().await;
     Ok(())
 }

@@ -1,6 +1,6 @@
-//! [`ReplicatedNode::assign`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
+//! [`ReplicatedNode::shards`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
 //!
-//! The registry decides the owners. This module encodes the items, and returns a [`LeaseGuard`] for each item that this node gets.
+//! The registry decides the owners. This module encodes the items, and returns a [`OwnerGuard`] for each item that this node gets.
 
 use std::collections::BTreeMap;
 use std::future::IntoFuture;
@@ -13,7 +13,7 @@ use serde::Serialize;
 
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
-use super::guard::LeaseGuard;
+use super::guard::OwnerGuard;
 use super::leadership::registry_name;
 use super::publisher::PublishedChannels;
 use crate::replication::ReplicatedNode;
@@ -22,10 +22,10 @@ use crate::replication::error::Refusal;
 /// The maximum length of an encoded item, in bytes.
 const KEY_MAX: usize = 255;
 
-/// The settings of an assignment; see [`ReplicatedNode::assign`]. Await this value to make the node a candidate for the items.
+/// The settings of an assignment; see [`ReplicatedNode::shards`]. Await this value to make the node a candidate for the items.
 #[must_use]
 #[derive(Debug)]
-pub struct Assigning<T> {
+pub struct ShardsBuilder<T> {
     /// The node that becomes a candidate.
     node: ReplicatedNode,
     /// The assignment's name.
@@ -48,7 +48,7 @@ impl ReplicatedNode {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
     /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn serve(_: u32) {}
-    /// let mut mine = node.assign("shards", 0..48).await?;
+    /// let mut mine = node.shards("shards", 0..48).await?;
     /// // A real program calls `next` in a loop, for as long as it runs.
     /// let (shard, guard) = mine.next().await?;
     /// tokio::spawn(async move {
@@ -70,12 +70,12 @@ impl ReplicatedNode {
     ///
     /// When awaited: [`Refusal::TooManyItems`] for more than 1024 items, [`Refusal::DuplicateItem`], [`Refusal::ItemTooLong`] for more than
     /// 255 bytes, [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
-    pub fn assign<T: Serialize>(
+    pub fn shards<T: Serialize>(
         &self,
         name: &str,
         items: impl IntoIterator<Item = T>,
-    ) -> Assigning<T> {
-        Assigning {
+    ) -> ShardsBuilder<T> {
+        ShardsBuilder {
             node: self.clone(),
             name: name.into(),
             // One item more than the limit is enough to report the error, even for an endless iterator.
@@ -85,8 +85,8 @@ impl ReplicatedNode {
     }
 }
 
-impl<T: Serialize> Assigning<T> {
-    /// Sets how long the program may take to drop an item's guards after [`LeaseGuard::ending`] has returned. After that, the item is taken
+impl<T: Serialize> ShardsBuilder<T> {
+    /// Sets how long the program may take to drop an item's guards after [`OwnerGuard::ending`] has returned. After that, the item is taken
     /// away anyway. Default: 1 s.
     pub fn grace(mut self, time: Duration) -> Self {
         self.grace = time.min(Duration::from_hours(1 << 20));
@@ -94,7 +94,7 @@ impl<T: Serialize> Assigning<T> {
     }
 
     /// Checks and encodes the items, and makes the node a candidate.
-    fn start(self) -> Result<Assignment<T>, ClusterError> {
+    fn start(self) -> Result<Shards<T>, ClusterError> {
         let group = registry_name("assignment", &self.name)?;
         if self.items.len() > ITEMS_MAX {
             return Err(Refusal::TooManyItems.into());
@@ -114,7 +114,7 @@ impl<T: Serialize> Assigning<T> {
         let (cluster, keys) = (&self.node.cluster, items.keys().cloned().collect());
         let candidacy = cluster.become_candidate(&self.node, group, keys, self.grace)?;
         let published = self.node.published.clone();
-        Ok(Assignment {
+        Ok(Shards {
             candidacy,
             items,
             published,
@@ -123,8 +123,8 @@ impl<T: Serialize> Assigning<T> {
     }
 }
 
-impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
-    type Output = Result<Assignment<T>, ClusterError>;
+impl<T: Serialize + Send + 'static> IntoFuture for ShardsBuilder<T> {
+    type Output = Result<Shards<T>, ClusterError>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
@@ -132,26 +132,26 @@ impl<T: Serialize + Send + 'static> IntoFuture for Assigning<T> {
     }
 }
 
-/// This node's share of some items; see [`ReplicatedNode::assign`].
+/// This node's share of some items; see [`ReplicatedNode::shards`].
 ///
 /// The node stops being a candidate when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The
-/// handles are the clones of this value, the results of other calls of `assign` with the same name, and their [`LeaseGuard`]s.
+/// handles are the clones of this value, the results of other calls of `shards` with the same name, and their [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
-pub struct Assignment<T> {
+pub struct Shards<T> {
     /// Keeps the node a candidate.
     candidacy: Arc<CandidacyHandle>,
     /// The program's items, by their encoding.
     items: BTreeMap<Vec<u8>, T>,
     /// The channels that show the items' owners.
     published: PublishedChannels,
-    /// The last fencing token that [`Assignment::next`] has returned.
+    /// The last fencing token that [`Shards::next`] has returned.
     last: u64,
 }
 
-impl<T: Clone> Assignment<T> {
+impl<T: Clone> Shards<T> {
     /// Returns up to `count` of this node's items whose fencing tokens are above `token`.
-    fn items_after_token(&self, token: u64, count: usize) -> Vec<(T, LeaseGuard)> {
+    fn items_after_token(&self, token: u64, count: usize) -> Vec<(T, OwnerGuard)> {
         let ownerships = self.published.ownerships.borrow();
         let own = ownerships
             .range(token + 1..)
@@ -169,7 +169,7 @@ impl<T: Clone> Assignment<T> {
     /// # Errors
     ///
     /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn next(&mut self) -> Result<(T, LeaseGuard), ClusterError> {
+    pub async fn next(&mut self) -> Result<(T, OwnerGuard), ClusterError> {
         loop {
             if let Some((item, guard)) = self.items_after_token(self.last, 1).pop() {
                 self.last = guard.token();
@@ -185,7 +185,7 @@ impl<T: Clone> Assignment<T> {
 
     /// Returns the items that this node owns now, and isn't about to give away.
     #[must_use]
-    pub fn owned(&self) -> Vec<(T, LeaseGuard)> {
+    pub fn owned(&self) -> Vec<(T, OwnerGuard)> {
         self.items_after_token(0, usize::MAX)
     }
 

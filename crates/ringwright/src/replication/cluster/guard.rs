@@ -1,4 +1,4 @@
-//! [`LeaseGuard`], which a program holds while its node is a leader or owns a shard. It carries the fencing token, and tells the program
+//! [`OwnerGuard`], which a program holds while its node is a leader or owns a shard. It carries the fencing token, and tells the program
 //! when to stop.
 
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(super) enum Phase {
     Lost,
 }
 
-/// This node's ownership of a leadership or an item. Each of the program's [`LeaseGuard`]s is a receiver of `phase`, so the node can tell
+/// This node's ownership of a leadership or an item. Each of the program's [`OwnerGuard`]s is a receiver of `phase`, so the node can tell
 /// when the last guard is dropped.
 #[derive(Debug)]
 pub(super) struct Ownership {
@@ -60,10 +60,10 @@ impl Ownership {
     }
 
     /// Returns a guard for the item, unless the item is recalled or lost.
-    pub(super) fn guard(self: &Arc<Self>, candidacy: &Arc<CandidacyHandle>) -> Option<LeaseGuard> {
+    pub(super) fn guard(self: &Arc<Self>, candidacy: &Arc<CandidacyHandle>) -> Option<OwnerGuard> {
         let phase = self.phase.subscribe();
         let is_held = *phase.borrow() == Phase::Held && self.is_valid();
-        is_held.then(|| LeaseGuard {
+        is_held.then(|| OwnerGuard {
             ownership: self.clone(),
             phase,
             _candidacy: candidacy.clone(),
@@ -86,14 +86,14 @@ impl Ownership {
 ///
 /// Keep the guard while you work. When the item is to move to another node, that node starts once all clones of the guard have been
 /// dropped, or once the grace period is over. Dropping a guard at any other time changes nothing, as long as the program keeps its
-/// [`Leadership`](crate::replication::Leadership) or [`Assignment`](crate::replication::Assignment). A guard alone also keeps the node a candidate.
+/// [`Candidacy`](crate::replication::Candidacy) or [`Shards`](crate::replication::Shards). A guard alone also keeps the node a candidate.
 ///
-/// A process may be paused just after [`LeaseGuard::is_valid`] has returned true. So a system that must never accept a late write has to
-/// check the [fencing token](LeaseGuard::token), as [`Replica::apply_as`](crate::replication::Replica::apply_as) does.
+/// A process may be paused just after [`OwnerGuard::is_valid`] has returned true. So a system that must never accept a late write has to
+/// check the [fencing token](OwnerGuard::token), as [`Replica::apply_as`](crate::replication::Replica::apply_as) does.
 ///
-/// [`ReplicatedNode::lead`](crate::replication::ReplicatedNode::lead) and [`ReplicatedNode::assign`](crate::replication::ReplicatedNode::assign) have examples.
+/// [`ReplicatedNode::campaign`](crate::replication::ReplicatedNode::campaign) and [`ReplicatedNode::shards`](crate::replication::ReplicatedNode::shards) have examples.
 #[derive(Clone, Debug)]
-pub struct LeaseGuard {
+pub struct OwnerGuard {
     /// The ownership that this guard stands for.
     ownership: Arc<Ownership>,
     /// Whether the item is held, recalled or lost.
@@ -102,11 +102,11 @@ pub struct LeaseGuard {
     _candidacy: Arc<CandidacyHandle>,
 }
 
-impl LeaseGuard {
+impl OwnerGuard {
     /// Returns the fencing token, which is higher than the token of every earlier ownership in this cluster.
     ///
     /// Tokens start at the number of microseconds since 1970, so they keep rising even after all disks were lost, unless a clock was wrong.
-    /// After a [restore](crate::replication::replica::Replication::restore), they are higher than the tokens of the backup's cluster, whatever the
+    /// After a [restore](crate::replication::replica::ReplicaBuilder::restore), they are higher than the tokens of the backup's cluster, whatever the
     /// clocks say.
     #[must_use]
     pub fn token(&self) -> u64 {

@@ -1,4 +1,4 @@
-//! Leader election: [`ReplicatedNode::lead`] makes this node a candidate, and [`ReplicatedNode::leader`] only watches who leads.
+//! Leader election: [`ReplicatedNode::campaign`] makes this node a candidate, and [`ReplicatedNode::watch_leader`] only watches who leads.
 //!
 //! In the registry, a leadership is an assignment with a single item.
 
@@ -10,7 +10,7 @@ use ringwright_runtime::watch;
 
 use super::candidacy::CandidacyHandle;
 use super::error::ClusterError;
-use super::guard::{LeaseGuard, Ownership};
+use super::guard::{OwnerGuard, Ownership};
 use crate::replication::ReplicatedNode;
 use crate::replication::error::Refusal;
 
@@ -27,20 +27,20 @@ pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, ClusterErr
     Ok(format!("{kind} {name}"))
 }
 
-/// This node's candidacy for a leadership; see [`ReplicatedNode::lead`], which has an example.
+/// This node's candidacy for a leadership; see [`ReplicatedNode::campaign`], which has an example.
 ///
 /// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
-/// clones of this value, the results of other calls of `lead` with the same name, and their [`LeaseGuard`]s.
+/// clones of this value, the results of other calls of `campaign` with the same name, and their [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
-pub struct Leadership {
+pub struct Candidacy {
     /// Keeps the node a candidate.
     candidacy: Arc<CandidacyHandle>,
     /// All leaderships and items that this node owns.
     ownerships: watch::Receiver<super::guard::Ownerships>,
 }
 
-impl Leadership {
+impl Candidacy {
     /// Returns this node's ownership of the leadership, if it has it.
     fn ownership(&self) -> Option<Arc<Ownership>> {
         let ownerships = self.ownerships.borrow();
@@ -59,7 +59,7 @@ impl Leadership {
 
     /// Returns a guard for the leadership, if this node leads and isn't about to hand over.
     #[must_use]
-    pub fn guard(&self) -> Option<LeaseGuard> {
+    pub fn guard(&self) -> Option<OwnerGuard> {
         self.ownership()?.guard(&self.candidacy)
     }
 
@@ -67,7 +67,7 @@ impl Leadership {
     ///
     /// # Errors
     /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn won(&self) -> Result<LeaseGuard, ClusterError> {
+    pub async fn elected(&self) -> Result<OwnerGuard, ClusterError> {
         let (cluster, mut ownerships) = (&self.candidacy.node.cluster, self.ownerships.clone());
         loop {
             if let Some(guard) = self.guard() {
@@ -120,7 +120,7 @@ impl Leadership {
     }
 }
 
-/// Watches which node has a leadership; see [`ReplicatedNode::leader`].
+/// Watches which node has a leadership; see [`ReplicatedNode::watch_leader`].
 #[derive(Clone, Debug)]
 pub struct Leader {
     /// The node, which keeps running while this handle exists.
@@ -135,7 +135,7 @@ pub struct Leader {
 
 impl Leader {
     /// Returns the leader's node id and fencing token as this node last knew them; `None` if there is no leader, or this node isn't
-    /// quorate. Use it to redirect clients to the leader. Only a [`LeaseGuard`] gives the right to act as the leader.
+    /// quorate. Use it to redirect clients to the leader. Only a [`OwnerGuard`] gives the right to act as the leader.
     #[must_use]
     pub fn now(&self) -> Option<Owner> {
         self.registry.borrow().as_ref()?.owner(&self.group, &[])
@@ -173,8 +173,8 @@ impl ReplicatedNode {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
     /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn build_index(_fencing_token: u64) {}
-    /// let indexer = node.lead("indexer").await?;
-    /// let guard = indexer.won().await?; // Returns once this node is the leader.
+    /// let indexer = node.campaign("indexer").await?;
+    /// let guard = indexer.elected().await?; // Returns once this node is the leader.
     /// assert!(guard.is_valid());
     /// tokio::select! {
     ///     () = guard.ending() => {} // The leadership is moving, so the work has to stop.
@@ -192,11 +192,11 @@ impl ReplicatedNode {
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
-    pub async fn lead(&self, name: &str) -> Result<Leadership, ClusterError> {
+    pub async fn campaign(&self, name: &str) -> Result<Candidacy, ClusterError> {
         let (group, cluster) = (registry_name("leadership", name)?, &self.cluster);
         // A leadership is a group with a single item, which has an empty name.
         let items = vec![Vec::new()];
-        Ok(Leadership {
+        Ok(Candidacy {
             candidacy: cluster.become_candidate(self, group, items, GRACE)?,
             ownerships: self.published.ownerships.clone(),
         })
@@ -206,12 +206,12 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// As [`ReplicatedNode::lead`].
+    /// As [`ReplicatedNode::campaign`].
     #[expect(
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
-    pub async fn leader(&self, name: &str) -> Result<Leader, ClusterError> {
+    pub async fn watch_leader(&self, name: &str) -> Result<Leader, ClusterError> {
         let (group, registry) = (
             registry_name("leadership", name)?,
             self.published.registry.clone(),

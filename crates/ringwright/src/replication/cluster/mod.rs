@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::Start;
-use ringwright_replica::cluster::{Candidacy, Command, Profile, Registry};
+use ringwright_replica::cluster::{Candidacy as Items, Command, Profile, Registry};
 use ringwright_runtime::{BoxFuture, host, watch};
 use tokio::sync::{mpsc, oneshot};
 
@@ -32,10 +32,10 @@ use crate::replication::heartbeat::Heartbeat;
 use crate::replication::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
 use candidacy::{Candidacies, CandidacyHandle};
 
-pub use assignment::{Assigning, Assignment};
+pub use assignment::{Shards, ShardsBuilder};
 pub use error::ClusterError;
-pub use guard::LeaseGuard;
-pub use leadership::{Leader, Leadership};
+pub use guard::OwnerGuard;
+pub use leadership::{Candidacy, Leader};
 pub(crate) use publisher::{PublishedChannels, Publisher};
 pub use recovery::Recovered;
 #[cfg(feature = "admin")]
@@ -150,7 +150,7 @@ impl Handle {
         &self,
         node: &ReplicatedNode,
         group: String,
-        candidacy_request: Candidacy,
+        candidacy_request: Items,
         grace: Duration,
     ) -> Result<Arc<CandidacyHandle>, ClusterError> {
         self.check()?;

@@ -26,7 +26,7 @@ use crate::replication::replica::TIMEOUT;
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Withdraws the request to found the cluster when [`ReplicatedNode::found`] returns or its future is dropped.
+/// Withdraws the request to found the cluster when [`ReplicatedNode::bootstrap`] returns or its future is dropped.
 struct FoundingRequest<'a>(&'a ReplicatedNode);
 
 impl Drop for FoundingRequest<'_> {
@@ -38,7 +38,7 @@ impl Drop for FoundingRequest<'_> {
 impl ReplicatedNode {
     /// Founds a new cluster of the peers in this node's list, all of which must be running with empty directories.
     ///
-    /// This call is needed for nodes with [`Builder::found_on_request`](crate::Builder::found_on_request), and for a node that
+    /// This call is needed for nodes with [`Builder::bootstrap_on_request`](crate::Builder::bootstrap_on_request), and for a node that
     /// [stores](crate::Builder::store) its state and lists only itself.
     ///
     /// Call it once, on one node, when an operator asks for it. **Never call it at each start**: after the loss of a disk, that could found
@@ -48,9 +48,9 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::AlreadyFounded`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
+    /// [`Refusal::AlreadyBootstrapped`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
     /// minute, with the peers that are missing.
-    pub async fn found(&self) -> Result<(), ClusterError> {
+    pub async fn bootstrap(&self) -> Result<(), ClusterError> {
         let cluster = &self.cluster;
         let has_cluster = self.runtime.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
@@ -63,7 +63,7 @@ impl ReplicatedNode {
             .await
             .map_err(ClusterError::of_registry)?;
         if has_cluster.await.map_err(ClusterError::of_node)? {
-            return Err(Refusal::AlreadyFounded.into());
+            return Err(Refusal::AlreadyBootstrapped.into());
         }
         let (_request, mut view) = (FoundingRequest(self), self.published.view.clone());
         self.coordinate(ClusterInput::Found(true).into());
@@ -75,7 +75,7 @@ impl ReplicatedNode {
         };
         match timeout(CHANGE_TIMEOUT, served).await {
             Ok(Ok(true)) => Ok(()),
-            Ok(Ok(false)) => Err(Refusal::AlreadyFounded.into()),
+            Ok(Ok(false)) => Err(Refusal::AlreadyBootstrapped.into()),
             Ok(Err(_)) => Err(cluster.ended()),
             Err(_) => {
                 let status = cluster

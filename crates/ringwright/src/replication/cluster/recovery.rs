@@ -31,7 +31,7 @@ impl ReplicatedNode {
     ///
     /// * If the cluster has no majority, these nodes become its only peers.
     /// * Each declared replica without a majority goes on from the most complete log that is
-    ///   present, or from its [backup](crate::replication::replica::Replication::restore) if no node has a log.
+    ///   present, or from its [backup](crate::replication::replica::ReplicaBuilder::restore) if no node has a log.
     ///   It begins a new [epoch](crate::replication::replica::Status::epoch).
     /// * A replica that isn't declared stops waiting for the disks of absent nodes, and for this
     ///   node's [earlier disk](crate::replication::ReadinessError::NeedsEarlierDisk). Its files are kept.

@@ -22,9 +22,9 @@ pub struct Change<Command, Reply> {
     /// The command's place among all commands, from 1. Indices are consecutive, except that a skipped command is left out, and that
     /// they jump with each [epoch](super::Status::epoch).
     pub index: u64,
-    /// The command's [agreed time](super::State::set_time).
+    /// The command's [agreed time](super::StateMachine::set_time).
     pub time: Duration,
-    /// The command. It may come from any node, or from the state's [timer](super::State::timer).
+    /// The command. It may come from any node, or from the state's [timer](super::StateMachine::timer).
     pub command: Command,
     /// The reply to the command.
     pub reply: Reply,

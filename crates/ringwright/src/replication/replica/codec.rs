@@ -132,7 +132,7 @@ pub(super) fn read<T: DeserializeOwned>(from: &mut dyn Read) -> io::Result<T> {
     match (T::deserialize(&mut decoder), decoder.finalize()) {
         (Ok(value), Ok(false)) => Ok(value),
         _ => Err(invalid(
-            "the state has another type than the stored one: see `State::VERSION`",
+            "the state has another type than the stored one: see `StateMachine::VERSION`",
         )),
     }
 }

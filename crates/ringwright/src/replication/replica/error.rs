@@ -26,7 +26,7 @@ pub enum OpenError {
     #[error("{0}")]
     Refused(Refusal),
     /// The node has no directory, and the replica wasn't asked to be [in
-    /// memory](super::Replication::in_memory).
+    /// memory](super::ReplicaBuilder::in_memory).
     #[error(
         "the replica has no directory: call `store` on the node's builder, or ask for `in_memory`"
     )]
@@ -41,7 +41,7 @@ pub enum OpenError {
     /// The stored state can't be loaded as this type.
     #[error("cannot load the stored state: {0}")]
     State(io::Error),
-    /// The initial state can't be encoded and decoded again: see [`State`](super::State).
+    /// The initial state can't be encoded and decoded again: see [`StateMachine`](super::StateMachine).
     #[error("the state's type cannot be encoded and decoded again")]
     Unencodable,
     /// The log in this file was permanently excluded from the voters in an earlier run.
@@ -92,7 +92,7 @@ pub enum ApplyError {
     /// The command was applied by an earlier call with this request id, but this node no longer has the reply.
     #[error("the command was applied by an earlier attempt, but its reply is forgotten")]
     ReplyForgotten,
-    /// The command can't be encoded and decoded again: see [`State`](super::State). It was not applied.
+    /// The command can't be encoded and decoded again: see [`StateMachine`](super::StateMachine). It was not applied.
     #[error("the command cannot be encoded and decoded again: nothing was changed")]
     UnencodableCommand,
     /// The command was applied, but its reply can't be encoded and decoded again.

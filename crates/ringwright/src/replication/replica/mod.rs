@@ -1,7 +1,7 @@
 //! Replicated state: a state machine that is the same on every node, and that loses no acknowledged command while a majority of the disks
 //! survives.
 //!
-//! Implement [`State`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`ReplicatedNode::replica`],
+//! Implement [`StateMachine`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`ReplicatedNode::replica`],
 //! which has an example.
 
 mod backup;
@@ -38,7 +38,7 @@ use ringwright_runtime::{BoxFuture, host, observer, watch};
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
-use crate::replication::{LeaseGuard, ReplicatedNode};
+use crate::replication::{OwnerGuard, ReplicatedNode};
 pub use changes::{Change, Changes};
 pub use error::{ApplyError, ChangesError, OpenError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
@@ -49,20 +49,20 @@ pub(crate) use open::log_path;
 pub(crate) use remote::{Remote, Replicas};
 use state::DynMachine;
 pub(crate) use state::RegistryState;
-pub use state::{Checkpoint, Earlier, Machine, State, Storage, WithStorage};
+pub use state::{Checkpoint, Machine, OldSnapshot, StateMachine, Storage, WithStorage};
 pub(crate) use worker::Progress;
 
 /// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that orders the commands) is replaced in less
 /// than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The default of [`Replication::history`].
+/// The default of [`ReplicaBuilder::history`].
 const HISTORY_BYTES: usize = 4 << 20;
 
 /// The settings of a replica; see [`ReplicatedNode::replica`]. Await this value to start the replica.
 #[must_use]
 #[derive(Debug)]
-pub struct Replication<S> {
+pub struct ReplicaBuilder<S> {
     /// The initial state.
     state: S,
     /// The settings that don't depend on the type of the state.
@@ -122,13 +122,13 @@ impl ReplicatedNode {
     /// disks](crate::replication::ReadinessError::NeedsEarlierDisk) that it needs.
     ///
     /// ```
-    /// use ringwright::replication::State;
+    /// use ringwright::replication::StateMachine;
     /// use serde::{Deserialize, Serialize};
     ///
     /// #[derive(Default, Serialize, Deserialize)]
     /// struct Counter { total: u64 }
     ///
-    /// impl State for Counter {
+    /// impl StateMachine for Counter {
     ///     type Command = u64;
     ///     type Reply = u64;
     ///     fn apply(&mut self, more: u64) -> u64 { self.total += more; self.total }
@@ -146,7 +146,7 @@ impl ReplicatedNode {
     /// # }
     /// ```
     ///
-    /// `state` is a [`State`], or a [`Storage`] wrapped in [`WithStorage`]. Its value only matters when the replica is first created, which
+    /// `state` is a [`StateMachine`], or a [`Storage`] wrapped in [`WithStorage`]. Its value only matters when the replica is first created, which
     /// needs a majority of the voters: one node's initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
     /// the guarantees and their cost.
     ///
@@ -156,7 +156,7 @@ impl ReplicatedNode {
     /// # Errors
     ///
     /// When awaited: an [`OpenError`], for example if there is no directory, or if the replica is already running.
-    pub fn replica<S: Machine>(&self, name: &str, state: S) -> Replication<S> {
+    pub fn replica<S: Machine>(&self, name: &str, state: S) -> ReplicaBuilder<S> {
         let settings = Settings {
             node: self.clone(),
             name: name.to_owned(),
@@ -166,11 +166,11 @@ impl ReplicatedNode {
             history_bytes: HISTORY_BYTES,
             uses_read_leases: false,
         };
-        Replication { state, settings }
+        ReplicaBuilder { state, settings }
     }
 }
 
-impl<S: Machine> Replication<S> {
+impl<S: Machine> ReplicaBuilder<S> {
     /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time. After such
     /// a loss, the replica only resumes when all voters are present.
     pub fn in_memory(mut self) -> Self {
@@ -220,7 +220,7 @@ impl<S: Machine> Replication<S> {
     }
 }
 
-impl<S: Machine> IntoFuture for Replication<S> {
+impl<S: Machine> IntoFuture for ReplicaBuilder<S> {
     type Output = Result<Replica<S>, OpenError>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
@@ -276,7 +276,7 @@ impl<S: Machine> Replica<S> {
     /// [`ApplyError::Deposed`] if the guard is no longer valid. Otherwise as [`Replica::apply`].
     pub async fn apply_as(
         &self,
-        guard: &LeaseGuard,
+        guard: &OwnerGuard,
         command: S::Command,
     ) -> Result<S::Reply, ApplyError> {
         if !guard.is_valid() {
@@ -328,7 +328,7 @@ impl<S: Machine> Replica<S> {
     /// as [`Replica::apply_once`].
     pub async fn apply_once_as(
         &self,
-        guard: &LeaseGuard,
+        guard: &OwnerGuard,
         id: RequestId,
         command: S::Command,
     ) -> Result<S::Reply, ApplyError> {
@@ -355,7 +355,7 @@ impl<S: Machine> Replica<S> {
     /// any node.
     ///
     /// A read never waits for a disk. It asks a majority, in a round trip that concurrent reads share, and so it relies on no clock.
-    /// [`Replication::read_leases`] saves most of these round trips.
+    /// [`ReplicaBuilder::read_leases`] saves most of these round trips.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
@@ -385,7 +385,7 @@ impl<S: Machine> Replica<S> {
     /// Returns a reader of the commands after the index `after`, with their replies, in order and without gaps. An index means the same
     /// on all nodes, so a reader may continue on another node. The index may also lie ahead of this node's copy.
     ///
-    /// Each node keeps the [latest changes](Replication::history) in memory. A slow reader delays nothing: it gets
+    /// Each node keeps the [latest changes](ReplicaBuilder::history) in memory. A slow reader delays nothing: it gets
     /// [`ChangesError::Behind`] instead. The reader doesn't keep the node running.
     #[must_use]
     pub fn changes(&self, after: u64) -> Changes<S> {
@@ -400,7 +400,7 @@ impl<S: Machine> Replica<S> {
     /// # Errors
     ///
     /// [`ApplyError::Unavailable`] if the copy hasn't caught up since it was opened or replaced.
-    pub async fn peek<T: Send + 'static>(
+    pub async fn read_local<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> Result<T, ApplyError> {
@@ -432,7 +432,7 @@ impl<S: Machine> Replica<S> {
         self.0.trust();
     }
 
-    /// Writes the state to a file for [`Replication::restore`], without stopping commands. The backup has every command that was
+    /// Writes the state to a file for [`ReplicaBuilder::restore`], without stopping commands. The backup has every command that was
     /// acknowledged before the call, on any node, and names its cluster and its replica. Returns the index of its last command.
     ///
     /// If the future is dropped, the file may still be written; it is either complete or absent.

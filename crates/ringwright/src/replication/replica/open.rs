@@ -28,7 +28,7 @@ const CLAIM_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to lock the files.
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
-/// The shortest pause between two comparisons of a [`State`](super::State).
+/// The shortest pause between two comparisons of a [`StateMachine`](super::StateMachine).
 const STATE_COMPARISON_PAUSE: Duration = Duration::from_secs(1);
 /// The shortest pause between two comparisons of a [`Storage`](super::Storage), each of which reads the whole store.
 const STORE_COMPARISON_PAUSE: Duration = Duration::from_secs(10);
@@ -302,7 +302,7 @@ impl OpenedReplica {
             }
             (None, Some((None, _))) if !state.has_own_store() => {
                 return Err(OpenError::State(io::Error::other(
-                    "the log belongs to a `Storage`, not to a `State`",
+                    "the log belongs to a `Storage`, not to a `StateMachine`",
                 )));
             }
             (None, Some((None, _))) => {}

@@ -1,4 +1,4 @@
-//! The traits that a program implements to have its state replicated: [`State`] for a value in memory, and [`Storage`] for a database of
+//! The traits that a program implements to have its state replicated: [`StateMachine`] for a value in memory, and [`Storage`] for a database of
 //! its own.
 //!
 //! The rest of the module hides the difference between the two, and the state's type, from the code that runs a replica.
@@ -25,21 +25,21 @@ use super::{codec, digest};
 /// with it: such a command or initial state is refused, and such a later state isn't compacted.
 ///
 /// To change commands in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes support them.
-/// A node that can't decode a command stops its replica, and keeps its log. To change the state, see [`State::VERSION`].
-pub trait State: Serialize + DeserializeOwned + Send + 'static {
+/// A node that can't decode a command stops its replica, and keeps its log. To change the state, see [`StateMachine::VERSION`].
+pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// The type of the commands that change the state.
     type Command: Serialize + DeserializeOwned + Send;
     /// The type of the reply to a command.
     type Reply: Serialize + DeserializeOwned + Send;
 
     /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
-    /// versions in [`State::migrate`]. Raise it too if a command gets another meaning: see [`State::set_version`].
+    /// versions in [`StateMachine::migrate`]. Raise it too if a command gets another meaning: see [`StateMachine::set_version`].
     ///
     /// A new version comes into force at one index, once all voters and members run it. Until then, the files keep the earlier version, and
     /// each node can go back to the earlier release.
     const VERSION: u32 = 0;
 
-    /// Applies a command. The result must depend only on the state, the command and the [agreed time](State::set_time), and not on a
+    /// Applies a command. The result must depend only on the state, the command and the [agreed time](StateMachine::set_time), and not on a
     /// clock, on randomness or on the node. The method must change nothing but the state, because commands are applied again after a
     /// restart, and to a copy of the state for each snapshot.
     ///
@@ -50,20 +50,20 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// [skipped](super::Replica::skip). So return errors in the reply.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
-    /// Receives the *agreed time* just before each call of [`State::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
+    /// Receives the *agreed time* just before each call of [`StateMachine::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
     ///
     /// The agreed time of a command is the same on all replicas, and never goes back. It counts from about the replica's creation, and is
     /// not the time of day. It never runs fast: `now + ttl` is only reached once `ttl` has passed since the command was issued, whatever
     /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while all nodes are down.
     fn set_time(&mut self, _now: Duration) {}
 
-    /// Receives the version that is in force just before each call of [`State::apply`]. Default: ignores it.
+    /// Receives the version that is in force just before each call of [`StateMachine::apply`]. Default: ignores it.
     ///
-    /// While that version is below [`State::VERSION`], other nodes apply the same command with the earlier release, and may already have
+    /// While that version is below [`StateMachine::VERSION`], other nodes apply the same command with the earlier release, and may already have
     /// answered it. So `apply` has to give the command its earlier meaning.
     fn set_version(&mut self, _version: u32) {}
 
-    /// Receives the [epoch](super::Status::epoch) just before each call of [`State::apply`]. Default: ignores it.
+    /// Receives the [epoch](super::Status::epoch) just before each call of [`StateMachine::apply`]. Default: ignores it.
     ///
     /// A restore or a recovery may undo acknowledged commands, and then the epoch rises above the
     /// index of each of them. So a counter that each command raises at most once never repeats a
@@ -96,7 +96,7 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// #[derive(Serialize, Deserialize)]
     /// enum Command { SwitchOn(Duration), Expire }
     ///
-    /// impl ringwright::replication::State for Lamp {
+    /// impl ringwright::replication::StateMachine for Lamp {
     ///     type Command = Command;
     ///     type Reply = ();
     ///
@@ -115,22 +115,22 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
-    /// Converts a state that was stored with an earlier [`State::VERSION`]. Like `apply`, this must be deterministic. It may run several
+    /// Converts a state that was stored with an earlier [`StateMachine::VERSION`]. Like `apply`, this must be deterministic. It may run several
     /// times.
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};
-    /// # use ringwright::{State, replica::Earlier};
+    /// # use ringwright::{StateMachine, replica::OldSnapshot};
     /// #[derive(Deserialize)]
     /// struct First { total: u64 }
     ///
     /// #[derive(Serialize, Deserialize)]
     /// struct Counter { total: u64, limit: Option<u64> }
     ///
-    /// impl State for Counter {
+    /// impl StateMachine for Counter {
     ///     const VERSION: u32 = 1;
     ///
-    ///     fn migrate(earlier: Earlier<'_>) -> std::io::Result<Self> {
+    ///     fn migrate(earlier: OldSnapshot<'_>) -> std::io::Result<Self> {
     ///         match earlier.version() {
     ///             0 => earlier.read().map(|First { total }| Self { total, limit: None }),
     ///             _ => Err(earlier.unknown()),
@@ -146,7 +146,7 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
     /// # Errors
     ///
     /// Fails if the version is unknown or the state can't be decoded. The default fails for every version.
-    fn migrate(earlier: Earlier<'_>) -> io::Result<Self> {
+    fn migrate(earlier: OldSnapshot<'_>) -> io::Result<Self> {
         Err(earlier.unknown())
     }
 }
@@ -155,7 +155,7 @@ pub trait State: Serialize + DeserializeOwned + Send + 'static {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RegistryState(pub(crate) Arc<Registry>);
 
-impl State for RegistryState {
+impl StateMachine for RegistryState {
     type Command = Command;
     type Reply = Result<(), Refusal>;
 
@@ -164,16 +164,16 @@ impl State for RegistryState {
     }
 }
 
-/// A stored state of another version: see [`State::migrate`].
-pub struct Earlier<'a> {
-    /// The [`State::VERSION`] that the state was stored with.
+/// A stored state of another version: see [`StateMachine::migrate`].
+pub struct OldSnapshot<'a> {
+    /// The [`StateMachine::VERSION`] that the state was stored with.
     version: u32,
     /// The encoded state.
     bytes: &'a mut dyn Read,
 }
 
-impl Earlier<'_> {
-    /// Returns the [`State::VERSION`] that the state was stored with.
+impl OldSnapshot<'_> {
+    /// Returns the [`StateMachine::VERSION`] that the state was stored with.
     #[must_use]
     pub fn version(&self) -> u32 {
         self.version
@@ -192,7 +192,7 @@ impl Earlier<'_> {
     #[must_use]
     pub fn unknown(&self) -> io::Error {
         let text = format!(
-            "the stored state has version {}, which `State::migrate` doesn't convert",
+            "the stored state has version {}, which `StateMachine::migrate` doesn't convert",
             self.version
         );
         io::Error::new(io::ErrorKind::InvalidData, text)
@@ -224,10 +224,10 @@ pub trait Storage: Send + 'static {
     /// second, while the other replicas go on.
     fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
 
-    /// Receives the agreed time just before each call of [`Storage::apply`]; see [`State::set_time`]. Default: ignores it.
+    /// Receives the agreed time just before each call of [`Storage::apply`]; see [`StateMachine::set_time`]. Default: ignores it.
     fn set_time(&mut self, _now: Duration) {}
 
-    /// Receives the version that is in force just before each call of [`Storage::apply`]; see [`State::set_version`]. Change the store's
+    /// Receives the version that is in force just before each call of [`Storage::apply`]; see [`StateMachine::set_version`]. Change the store's
     /// schema in the first `apply` under a new version, and not at the start of the program. Default: ignores it.
     fn set_version(&mut self, _version: u32) {}
 
@@ -239,10 +239,10 @@ pub trait Storage: Send + 'static {
         Self::VERSION
     }
 
-    /// Receives the epoch just before each call of [`Storage::apply`]; see [`State::set_epoch`]. Default: ignores it.
+    /// Receives the epoch just before each call of [`Storage::apply`]; see [`StateMachine::set_epoch`]. Default: ignores it.
     fn set_epoch(&mut self, _epoch: u64) {}
 
-    /// Returns when the store wants to be woken next, and the command to apply then; see [`State::timer`]. Default: `None`.
+    /// Returns when the store wants to be woken next, and the command to apply then; see [`StateMachine::timer`]. Default: `None`.
     fn timer(&self) -> Option<(Duration, Self::Command)> {
         None
     }
@@ -344,11 +344,11 @@ mod sealed {
     /// Keeps other crates from implementing [`Machine`](super::Machine).
     pub trait Sealed {}
 
-    impl<S: super::State> Sealed for S {}
+    impl<S: super::StateMachine> Sealed for S {}
     impl<S: super::Storage> Sealed for super::WithStorage<S> {}
 }
 
-/// Anything that can be replicated. It is implemented for every [`State`], and for [`WithStorage`], and is sealed.
+/// Anything that can be replicated. It is implemented for every [`StateMachine`], and for [`WithStorage`], and is sealed.
 pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     /// The type of the commands.
     type Command: Serialize + DeserializeOwned + Send;
@@ -414,15 +414,15 @@ pub(super) fn check_version(stored: u32, known: u32) -> io::Result<()> {
 }
 
 /// Decodes a state, and migrates it if it has an earlier version.
-fn decode<S: State>(version: u32, bytes: &mut dyn Read) -> io::Result<S> {
+fn decode<S: StateMachine>(version: u32, bytes: &mut dyn Read) -> io::Result<S> {
     if version == S::VERSION {
         codec::read(bytes)
     } else {
-        S::migrate(Earlier { version, bytes })
+        S::migrate(OldSnapshot { version, bytes })
     }
 }
 
-impl<S: State> Machine for S {
+impl<S: StateMachine> Machine for S {
     type Command = S::Command;
     type Reply = S::Reply;
 
@@ -562,7 +562,7 @@ pub(crate) trait DynMachine: Any + Send {
     /// See [`Machine::written_format`].
     fn snapshot_format(&self) -> u32;
 
-    /// Returns true for a [`Storage`], and false for a [`State`].
+    /// Returns true for a [`Storage`], and false for a [`StateMachine`].
     fn has_own_store(&self) -> bool;
 
     /// Applies a command, and returns its reply, its store's error, or its panic; `None` if the command can't be decoded.
@@ -573,7 +573,7 @@ pub(crate) trait DynMachine: Any + Send {
         command: &[u8],
     ) -> Option<std::thread::Result<io::Result<Vec<u8>>>>;
 
-    /// See [`State::timer`].
+    /// See [`StateMachine::timer`].
     fn encoded_timer(&self) -> Option<Timer>;
 
     /// See [`Storage::reply`].

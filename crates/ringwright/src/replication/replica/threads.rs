@@ -116,11 +116,11 @@ pub(super) struct SnapshotJobs {
     /// The node's threads.
     threads: Threads,
     /// The thread of the jobs that haven't ended, each of which keeps this reference alive.
-    current: Weak<Assignment>,
+    current: Weak<Shards>,
 }
 
 /// Counts as one replica's load on a snapshot thread.
-struct Assignment(Arc<mpsc::Sender<Call>>);
+struct Shards(Arc<mpsc::Sender<Call>>);
 
 impl SnapshotJobs {
     pub(super) fn new(threads: Threads) -> Self {
@@ -135,7 +135,7 @@ impl SnapshotJobs {
         let assignment = self
             .current
             .upgrade()
-            .or_else(|| Some(Arc::new(Assignment(self.threads.snapshot_thread()?))))?;
+            .or_else(|| Some(Arc::new(Shards(self.threads.snapshot_thread()?))))?;
         self.current = Arc::downgrade(&assignment);
         // The thread runs as long as it has a sender.
         Some(move |call: Call| {

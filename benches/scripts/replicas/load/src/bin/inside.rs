@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ringwright::Node;
-use ringwright::replication::{Replica, State};
+use ringwright::replication::{Replica, StateMachine};
 use serde::{Deserialize, Serialize};
 
 use measure::{Ask, Failure, VALUE};
@@ -18,7 +18,7 @@ use measure::{Ask, Failure, VALUE};
 #[derive(Default, Serialize, Deserialize)]
 struct Map(HashMap<String, String>);
 
-impl State for Map {
+impl StateMachine for Map {
     type Command = (String, String);
     type Reply = ();
 
