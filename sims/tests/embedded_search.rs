@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::Node;
-use ringwright::replication::{ClusterError, OpenError, Replica, ReplicatedNode};
+use ringwright::replication::{OpenError, Replica, ReplicatedNode};
 use ringwright_turmoil::{FaultKind, Roster, Search, Trial, shutdown_signal};
 use tokio::time::{sleep, timeout};
 use turmoil::Sim;
@@ -153,7 +153,7 @@ impl Program {
     }
 
     /// Does what an operator does after changing the list of hosts: tells the cluster.
-    async fn operate(&self, node: &ReplicatedNode) -> Result<(), ClusterError> {
+    async fn operate(&self, node: &ReplicatedNode) -> turmoil::Result {
         let members = node.watch_peers();
         let is_founder = self.has_lone_founder && self.name == "n1";
         if is_founder && !std::mem::replace(&mut self.notes.borrow_mut().is_founded, true) {
@@ -179,7 +179,7 @@ impl Program {
         }
     }
 
-    async fn own(&self, node: &ReplicatedNode) -> Result<(), ClusterError> {
+    async fn own(&self, node: &ReplicatedNode) -> turmoil::Result {
         if self.drops_futures && self.name == "n1" {
             drop(timeout(Duration::ZERO, node.campaign("indexer")).await);
             drop(timeout(Duration::ZERO, node.shards("shards", 0..4)).await);

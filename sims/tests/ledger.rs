@@ -112,7 +112,7 @@ impl Audit {
             let patience = Duration::from_millis(if turn % 4 == 0 { 1 } else { 60_000 });
             match timeout(
                 patience,
-                ledger.apply_once(id, Command::Request(id, issued)),
+                ledger.apply(Command::Request(id, issued)).request_id(id),
             )
             .await
             {

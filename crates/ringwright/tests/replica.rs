@@ -150,8 +150,8 @@ async fn commands_fail_without_a_majority() {
         .unwrap();
     for error in [
         replica.apply(1).await.unwrap_err(),
-        replica.read(|_| 0).await.unwrap_err(),
-        replica.read_local(|_| 0).await.unwrap_err(),
+        replica.read(|_| 0).await.unwrap_err().into(),
+        replica.read_local(|_| 0).await.unwrap_err().into(),
     ] {
         let is_named =
             matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].into()));

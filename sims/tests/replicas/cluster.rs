@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, Candidacy, ClusterError, Peers, Refusal, Replicated, Shards,
+    ApplyError, Candidacy, ClusterError, PeerRefusal, Peers, Replicated, Shards,
 };
 use ringwright::{BuildError, Builder, Node};
 
@@ -104,11 +104,11 @@ fn what_cannot_work_is_refused() {
         node.bootstrap().await.unwrap();
         assert!(matches!(
             node.add_peer(2, "n1").await,
-            Err(ClusterError::Refused(Refusal::AddressTaken(1)))
+            Err(ClusterError::Refused(PeerRefusal::AddressTaken(1)))
         ));
         assert!(matches!(
             node.remove_peer(1).await,
-            Err(ClusterError::Refused(Refusal::Needed(1)))
+            Err(ClusterError::Refused(PeerRefusal::Needed(1)))
         ));
         assert!(node.shards("shards", [1, 1]).await.is_err());
     });
@@ -208,7 +208,7 @@ fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     let (replica, term) = (lists[0].1.clone(), old.clone());
     let late = lab.begin(1, async move |_| {
         assert!(term.is_valid());
-        replica.apply_as(&term, "late".into()).await
+        replica.apply("late".into()).guard(&term).await
     });
     let new = won(&mut lab, 2, second.clone());
     assert!(new.token() > old.token() && !lab.leads(1, &first));

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, NotReady, ReadinessError, Refusal, StateMachine, WithStorage,
+    ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine, WithStorage,
 };
 use serde::{Deserialize, Serialize};
 
@@ -69,18 +69,15 @@ fn an_outvoted_node_answers_nothing_owns_nothing_and_counts_as_no_healthy_voter(
         );
         let errors = lab.call(&bad, async |replica| {
             [
-                replica.read(|_| 0).await,
-                replica.read_local(|_| 0).await,
+                replica.read(|_| 0).await.map_err(ApplyError::from),
+                replica.read_local(|_| 0).await.map_err(ApplyError::from),
                 replica.apply("c".into()).await,
             ]
         });
-        assert_eq!(
-            errors,
-            [const { Err(ApplyError::Refused(Refusal::WrongState)) }; 3]
-        );
+        assert_eq!(errors, [const { Err(ApplyError::WrongState) }; 3]);
         assert_eq!(
             lab.remove_peer(good.0, third.0),
-            Err(Refusal::Needed(third.0).into())
+            Err(PeerRefusal::Needed(third.0).into())
         );
         lab.reboot(bad.0);
         bad = lab.open(bad.0, WithStorage(databases[bad.0 as usize - 1].clone()));
@@ -97,7 +94,7 @@ fn an_operator_decides_between_two_stores_whose_difference_only_a_replacement_sh
     assert!(
         lab.status(&bad).is_in_doubt && lab.status(&good).is_in_doubt && !lab.status(&new).serves
     );
-    good.1.trust();
+    good.1.recovery().trust_local_state();
     lab.pass(Duration::from_secs(20));
     assert_eq!(text(&mut lab, &new), "a");
 }

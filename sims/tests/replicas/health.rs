@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, NotReady, ReadinessError, Refusal, StateMachine};
+use ringwright::replication::{ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
@@ -289,7 +289,7 @@ fn a_drained_node_hands_over_its_leadership_and_its_sequencers_role() {
     let other = id % 3 + 1;
     assert_eq!(
         cluster.lab.remove_peer(id, other),
-        Err(Refusal::Needed(other).into())
+        Err(PeerRefusal::Needed(other).into())
     );
     cluster.lab.on(id, async |node| node.undrain().await);
     cluster.lab.pass(SECOND);
@@ -341,7 +341,7 @@ fn stalled_nodes_keep_a_bounded_log_and_catch_up_by_a_snapshot() {
         let (first, megabyte) = (&good[0], "x".repeat(1 << 20));
         lab.add(first, "boom").unwrap();
         lab.until(|lab| lab.status(&buggy[0]).stall.is_some());
-        assert_eq!(lab.remove_peer(1, 1), Err(Refusal::Needed(1).into()));
+        assert_eq!(lab.remove_peer(1, 1), Err(PeerRefusal::Needed(1).into()));
         for _ in 0..66 {
             lab.add(first, &megabyte).unwrap();
             assert!(lab.status(&buggy[0]).log_bytes < 64 << 20);
@@ -394,7 +394,7 @@ fn the_longest_command_is_committed_and_a_longer_command_is_refused() {
         .add(&cluster.replicas[1], &"x".repeat(longest + 1))
         .unwrap_err();
     assert!(
-        matches!(error, ApplyError::Refused(_))
+        matches!(error, ApplyError::TooLong(_))
             && error.effect() == ringwright::replication::Effect::None
     );
     cluster.write(2, 1, longest);

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, ClusterError, Refusal, UnavailabilityReason};
+use ringwright::replication::{
+    ApplyError, BootstrapRefusal, CampaignError, PeerRefusal, RecoverRefusal, UnavailabilityReason,
+};
 use ringwright::{BuildError, Ended, Node};
 
 use super::{Lab, List, builder, name};
@@ -44,7 +46,7 @@ fn a_replaced_machine_that_returns_is_told_so_and_stays_out() {
     });
     assert!(matches!(
         ended,
-        (Ended::Retired, ClusterError::Ended(Ended::Retired))
+        (Ended::Retired, CampaignError::Ended(Ended::Retired))
     ));
     assert_eq!(lab.add(&new, "c"), Ok(3));
     lab.reboot(1);
@@ -130,7 +132,7 @@ fn a_wiped_founder_founds_nothing_and_rejoins_its_pair_after_a_recovery() {
         node.bootstrap().await.unwrap();
         assert_eq!(
             node.bootstrap().await,
-            Err(Refusal::AlreadyBootstrapped.into())
+            Err(BootstrapRefusal::AlreadyBootstrapped.into())
         );
         node.add_peer(2, "n2").await.unwrap();
     });
@@ -165,7 +167,9 @@ fn a_removed_machine_does_not_revive_voters_that_lack_their_volumes() {
         let _removed = lab.open_with(3, List::default(), |it| it);
         lab.pass(SECOND * 20);
         assert_eq!(lab.read(&lists[0]).ok().map(|list| list.len()), expected);
-        let refusal = expected.map_or(Refusal::Unnamed([3].into()), |_| Refusal::HasMajority);
+        let refusal = expected.map_or(RecoverRefusal::Unnamed([3].into()), |_| {
+            RecoverRefusal::HasMajority
+        });
         assert_eq!(lab.recover(1, [1, 2, 4]), Err(refusal.into()));
     }
 }
@@ -179,7 +183,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
         node.add_peer(5, "n5").await.unwrap();
         assert_eq!(
             node.add_peer(6, "n6").await,
-            Err(Refusal::Outgrown(1).into())
+            Err(PeerRefusal::Outgrown(1).into())
         );
     });
     for id in 1..=3 {

@@ -26,8 +26,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, Machine, OpenError, ReadinessError, Recovered, Replica,
-    ReplicaBuilder, Replicated, ReplicatedNode, RequestId, StateMachine, Status,
+    ApplyError, ClusterError, Machine, OpenError, PeerRefusal, ReadError, ReadinessError,
+    RecoverRefusal, Recovered, Replica, ReplicaBuilder, Replicated, ReplicatedNode, RequestId,
+    SkipRefusal, StateMachine, Status,
 };
 use ringwright::{Builder, Node};
 use ringwright_runtime::host::Disk;
@@ -216,8 +217,12 @@ impl Lab {
         self.call(on, async |it| it.status().await).unwrap()
     }
 
-    fn skip<S: Machine>(&mut self, on: &HostReplica<S>, index: u64) -> Result<(), ApplyError> {
-        self.call(on, async move |it| it.skip(index).await)
+    fn skip<S: Machine>(
+        &mut self,
+        on: &HostReplica<S>,
+        index: u64,
+    ) -> Result<(), ClusterError<SkipRefusal>> {
+        self.call(on, async move |it| it.recovery().skip(index).await)
     }
 
     /// Recovers the cluster on a host once it has stood still for a while, with these nodes.
@@ -225,7 +230,7 @@ impl Lab {
         &mut self,
         id: u32,
         nodes: [u32; N],
-    ) -> Result<Recovered, ClusterError> {
+    ) -> Result<Recovered, ClusterError<RecoverRefusal>> {
         self.pass(Duration::from_secs(10));
         self.on(id, async move |node| node.recover(nodes).await)
     }
@@ -261,7 +266,7 @@ impl Lab {
         self.on(id, async |node| node.readiness().await)
     }
 
-    fn remove_peer(&mut self, caller: u32, id: u32) -> Result<(), ClusterError> {
+    fn remove_peer(&mut self, caller: u32, id: u32) -> Result<(), ClusterError<PeerRefusal>> {
         self.on(caller, async move |node| node.remove_peer(id).await)
     }
 
@@ -293,10 +298,10 @@ impl Lab {
         text: &str,
     ) -> Result<usize, ApplyError> {
         let text = text.to_owned();
-        self.call(on, async move |it| it.apply_once(id, text).await)
+        self.call(on, async move |it| it.apply(text).request_id(id).await)
     }
 
-    fn read(&mut self, on: &HostReplica<List>) -> Result<Vec<String>, ApplyError> {
+    fn read(&mut self, on: &HostReplica<List>) -> Result<Vec<String>, ReadError> {
         self.call(on, async |it| it.read(|list| list.0.clone()).await)
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::replication::{ApplyError, ClusterError, Refusal, Replicated};
+use ringwright::replication::{ApplyError, ClusterError, PeerRefusal, Replicated};
 use ringwright::resource::{Agent, Constraint, INFINITY, Resource, ResourceGuard, Result};
 use ringwright::{BuildError, Builder, Quorum};
 use ringwright_turmoil::Search;
@@ -273,7 +273,10 @@ fn an_upgrade_adds_a_resource_and_restarts_nothing() {
     lab.pass(Duration::from_secs(20));
     assert_eq!(world.take_calls(), "stop mailer 3");
     let added = lab.on(1, async |node| node.add_peer(4, "n4").await);
-    assert_eq!(added, Err(ClusterError::Refused(Refusal::NotInNodelist(4))));
+    assert_eq!(
+        added,
+        Err(ClusterError::Refused(PeerRefusal::NotInNodelist(4)))
+    );
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn a_command_with_a_guard_and_an_id_obeys_both() {
         let (super::HostReplica(host, list), guard) = (&lists[index], guard.clone());
         let list = list.clone();
         lab.begin(*host, async move |_| {
-            list.apply_once_as(&guard, id, text.into()).await
+            list.apply(text.into()).guard(&guard).request_id(id).await
         })
     };
     let first = win(&mut lab, 1);

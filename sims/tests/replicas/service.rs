@@ -6,8 +6,8 @@ use std::io;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, LogCondition, OldSnapshot, OpenError, Refusal, ReplicatedNode,
-    StateMachine, UnavailabilityReason,
+    ApplyError, ClusterError, LogCondition, OldSnapshot, OpenError, ReadError, RecoverRefusal,
+    ReplicatedNode, SkipRefusal, StateMachine, UnavailabilityReason,
 };
 use ringwright::{Ended, FailureDetection};
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ fn a_command_that_panics_waits_for_an_operator_and_stays_skipped_after_restarts(
     }
     assert_eq!(
         lab.skip(&lists[2], 1),
-        Err(ApplyError::Refused(Refusal::NotPanicked(1)))
+        Err(ClusterError::Refused(SkipRefusal::NotPanicked(1)))
     );
     lab.skip(&lists[2], 2).unwrap();
     assert_eq!(lab.read(&lists[0]).unwrap(), ["a", "b"]);
@@ -111,7 +111,7 @@ fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
     let past = others.iter().map(|it| it.0).collect();
     assert_eq!(
         lab.skip(stalled[0], 1),
-        Err(ApplyError::Refused(Refusal::AppliedBy(past)))
+        Err(ClusterError::Refused(SkipRefusal::AppliedBy(past)))
     );
     lab.reboot(stalled[0].0);
     let again = lab.open(stalled[0].0, Uneven::default());
@@ -225,7 +225,7 @@ fn a_rolling_upgrade_needs_a_version_even_after_three_commands() {
     assert!(error.to_string().contains("version 1"), "{error}");
     lab.wipe(1);
     let old = lab.open(1, List::default());
-    assert_eq!(lab.read(&old), Err(ApplyError::Ended(Ended::Outdated(1))));
+    assert_eq!(lab.read(&old), Err(ReadError::Ended(Ended::Outdated(1))));
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
     let mut lab = Lab::new(3, 1);
     let [first, ..] = &lab.lists::<3>();
     lab.add(first, "a").unwrap();
-    assert_eq!(lab.recover(1, [1]), Err(Refusal::HasMajority.into()));
+    assert_eq!(lab.recover(1, [1]), Err(RecoverRefusal::HasMajority.into()));
     lab.sim.crash("n2");
     lab.sim.crash("n3");
     lab.pass(Duration::from_secs(10));
@@ -392,7 +392,7 @@ fn a_survivor_without_data_is_not_forced() {
     let empty = lab.open(3, List::default());
     assert_eq!(
         lab.recover(3, [3]),
-        Err(Refusal::NoData("list".into()).into())
+        Err(RecoverRefusal::NoData("list".into()).into())
     );
     lab.reboot(1);
     lab.reboot(2);
@@ -506,7 +506,7 @@ fn a_skip_that_has_timed_out_does_not_take_effect_later() {
     lab.reboot(2);
     lab.reboot(3);
     lab.pass(Duration::from_secs(5));
-    assert!(matches!(lab.skip(first, 1), Err(ApplyError::Unknown(_))));
+    assert!(matches!(lab.skip(first, 1), Err(ClusterError::Unknown(_))));
     let _others = [2, 3].map(|id| lab.open(id, List::default()));
     lab.pass(Duration::from_secs(5));
     assert!(lab.status(first).stall.is_some());

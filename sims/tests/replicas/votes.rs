@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, OpenError, ReadinessError, Refusal, ReplicatedNode,
-    UnavailabilityReason,
+    ApplyError, ClusterError, OpenError, PeerRefusal, ReadinessError, RecoverRefusal,
+    ReplicatedNode, UnavailabilityReason,
 };
 use ringwright_runtime::host::Disk;
 
@@ -28,10 +28,7 @@ fn a_replica_runs_without_a_handle_and_is_declared_once() {
     let [first, ..] = lab.lists::<3>();
     assert_eq!(lab.add(&first, "a"), Ok(1));
     let again = lab.open_with(2, List::default(), |it| it);
-    assert!(matches!(
-        again,
-        Err(OpenError::Refused(Refusal::AlreadyOpen))
-    ));
+    assert!(matches!(again, Err(OpenError::AlreadyOpen)));
 }
 
 /// Declares a second replica, which every release has.
@@ -86,9 +83,12 @@ fn a_peer_that_an_undeclared_replica_needs_is_only_removed_after_a_recovery() {
     lab.sim.crash("n3");
     assert_eq!(
         lab.remove_peer(1, 2),
-        Err(Refusal::OnlyCopy(2, "list".into()).into())
+        Err(PeerRefusal::OnlyCopy(2, "list".into()).into())
     );
-    assert_eq!(lab.recover(1, [1, 4]), Err(Refusal::HasMajority.into()));
+    assert_eq!(
+        lab.recover(1, [1, 4]),
+        Err(RecoverRefusal::HasMajority.into())
+    );
     lab.sim.crash("n2");
     assert_eq!(lab.recover(1, [1, 4]).unwrap().given_up, [2].into());
     lab.remove_peer(1, 2).unwrap();
@@ -114,7 +114,7 @@ fn a_peer_stays_while_the_disk_of_another_voter_is_full() {
     lab.hosts.disk("n2").set_full(true);
     lab.add(first, &"x".repeat(1 << 20)).unwrap();
     lab.pass(SECOND * 3);
-    assert_eq!(lab.remove_peer(1, 3), Err(Refusal::Needed(3).into()));
+    assert_eq!(lab.remove_peer(1, 3), Err(PeerRefusal::Needed(3).into()));
     assert_eq!(lab.add(first, "b"), Ok(3));
     lab.remove_peer(1, 2).unwrap();
 }
@@ -170,7 +170,7 @@ fn a_peer_stays_if_another_voter_has_just_failed() {
             lab.sim.crash("n2");
         }
         let removed = lab.remove_peer(caller, 3);
-        assert_eq!(removed, Err(ClusterError::Refused(Refusal::Needed(3))));
+        assert_eq!(removed, Err(ClusterError::Refused(PeerRefusal::Needed(3))));
         assert_eq!(lab.add(&lists[0], "b"), Ok(2));
     }
 }
@@ -191,7 +191,7 @@ fn a_replica_whose_files_are_all_missing_is_only_created_again_from_a_backup() {
     );
     assert_eq!(
         lab.recover(1, [1, 2, 3]),
-        Err(Refusal::NoData("list".into()).into())
+        Err(RecoverRefusal::NoData("list".into()).into())
     );
     lab.reboot(1);
     lab.open_with(1, List::default(), |it| it.restore("/backup"))

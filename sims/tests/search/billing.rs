@@ -195,7 +195,7 @@ async fn export(
             .await;
         if stored.is_some() || bug == Bug::IgnoredDatabaseError {
             cache.borrow_mut().insert(shard, last + 1);
-            let _ = ledger.apply_as(guard, Command::Exported(ids)).await;
+            let _ = ledger.apply(Command::Exported(ids)).guard(guard).await;
         }
     }
 }

@@ -141,7 +141,8 @@ async fn a_leader_and_its_replica_are_replayed_from_each_part() {
             // A busy machine may lose a lease, or be late.
             let term = leadership.elected().await.unwrap();
             total = replicas[0]
-                .apply_as(&term, "x".repeat(20_000))
+                .apply("x".repeat(20_000))
+                .guard(&term)
                 .await
                 .unwrap_or(total);
         }

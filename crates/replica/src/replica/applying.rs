@@ -20,8 +20,7 @@ use crate::format::message::Request;
 use crate::format::stored::{Entry, EntryKind, Sessions, Snapshot, SnapshotFile};
 use crate::log::to_usize;
 use crate::output::{CommandExcerpt, Output};
-use crate::shared::Progress;
-use crate::shared::Shared;
+use crate::shared::{Progress, Shared};
 use crate::{Failure, State};
 
 /// Time until a command or a snapshot is tried again.
@@ -330,7 +329,7 @@ impl Applier {
         }
     }
 
-    /// See [`Replica::skip`](crate::Replica::skip).
+    /// See [`Recovery::skip`](crate::Recovery::skip).
     pub(super) fn skip(&mut self, shared: &mut Shared, index: u64) -> bool {
         let has_panicked = matches!(&shared.progress.stall, Some((command, Failure::Panicked)) if command.index == index);
         if has_panicked {
@@ -340,7 +339,7 @@ impl Applier {
         has_panicked
     }
 
-    /// Withdraws [`Replica::skip`](crate::Replica::skip). The command may have been skipped nevertheless.
+    /// Withdraws [`Recovery::skip`](crate::Recovery::skip). The command may have been skipped nevertheless.
     pub(super) fn cancel_skip(&mut self, shared: &mut Shared) {
         let index = take(&mut self.given_up);
         if shared.progress.commands < index {

@@ -19,8 +19,8 @@ use tracing::{Instrument, info};
 use crate::BuildError;
 use crate::replication::cluster::needed_disks;
 use crate::replication::error::list;
-use crate::replication::replica::{ApplyError, Remote, Status, log_path};
-use crate::replication::{LogCondition, ReadinessError, ReplicatedNode};
+use crate::replication::replica::{Remote, Status, log_path};
+use crate::replication::{LogCondition, ReadError, ReadinessError, ReplicatedNode};
 
 /// The most clients that are served at the same time. Further clients wait.
 const CLIENTS_MAX: usize = 16;
@@ -197,7 +197,7 @@ async fn drain(node: &ReplicatedNode) -> Step {
 }
 
 /// Waits until a majority fails to answer, and returns the reason.
-async fn lost_majority(node: &ReplicatedNode) -> ApplyError {
+async fn lost_majority(node: &ReplicatedNode) -> ReadError {
     let registry = node.all_replicas().swap_remove(0);
     loop {
         match registry.barrier().await {

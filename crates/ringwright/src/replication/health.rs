@@ -7,8 +7,8 @@ use ringwright_node::unstable::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
 use crate::Ended;
+use crate::replication::ReplicatedNode;
 use crate::replication::replica::{NotReady, Remote, UnavailabilityReason, metrics};
-use crate::replication::{ClusterError, ReplicatedNode};
 
 /// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by default.
 const MAJORITY_TIME: Duration = Duration::from_millis(800);
@@ -136,8 +136,8 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn drain(&self) -> Result<(), ClusterError> {
+    /// If the node has ended.
+    pub async fn drain(&self) -> Result<(), Ended> {
         self.coordinate(ClusterInput::Drain(true).into());
         self.flush().await;
         let me = self.me();
@@ -151,7 +151,7 @@ impl ReplicatedNode {
                     .is_none_or(is_done)
             })
             .await
-            .map_err(ClusterError::of_node)
+            .map_err(Ended::of_request)
     }
 
     /// Lets a [drained](ReplicatedNode::drain) node own leaderships and shards again. Cancel safe.

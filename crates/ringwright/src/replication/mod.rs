@@ -12,7 +12,7 @@
 //!     .key(secret).store(directory).replication().start().await?;
 //! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
 //! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
-//! locks.apply_as(&guard, command).await?;                       // refused if it no longer leads
+//! locks.apply(command).guard(&guard).await?;                       // refused if it no longer leads
 //! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
 //! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
 //! # Ok(())
@@ -31,7 +31,7 @@
 //!
 //! # Guarantees
 //! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
-//!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Replica::apply_once`] makes a retry safe.
+//!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Apply::request_id`] makes a retry safe.
 //! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
 //! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the clocks' rates differ by less than 3 % and no
 //!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
@@ -51,21 +51,24 @@ mod error;
 mod health;
 mod heartbeat;
 mod node;
+mod refusals;
 mod replica;
 
 #[cfg(doc)]
 use crate::Builder;
 
 pub use builder::Replicated;
-pub use cluster::{
-    Candidacy, ClusterError, Leader, Owner, OwnerGuard, Peers, Recovered, Shards, ShardsBuilder,
-};
-pub use error::{Effect, Refusal, Waiting};
+pub use cluster::{Candidacy, Leader, Owner, OwnerGuard, Peers, Recovered, Shards, ShardsBuilder};
+pub use error::{Effect, Waiting};
 pub use health::ReadinessError;
 pub use node::ReplicatedNode;
+pub use refusals::{
+    BootstrapRefusal, CampaignError, ClusterError, DataError, HandOverRefusal, InvalidName,
+    KeyError, PeerRefusal, RecoverRefusal, ShardsError, SkipRefusal,
+};
 pub use replica::{
-    ApplyError, Change, Changes, ChangesError, Checkpoint, Machine, OldSnapshot, OpenError,
-    Replica, ReplicaBuilder, StateMachine, Storage, WithStorage,
+    Apply, ApplyError, Change, Changes, ChangesError, Checkpoint, Machine, OldSnapshot, OpenError,
+    ReadError, Recovery, Replica, ReplicaBuilder, StateMachine, Storage, WithStorage,
 };
 pub use ringwright_replica::{
     CommandExcerpt, Failure, LogCondition, NotReady, ParseRequestIdError, RequestId, Status,

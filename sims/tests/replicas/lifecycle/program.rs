@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, OldSnapshot, OpenError, Replica, ReplicatedNode, StateMachine,
+    OldSnapshot, OpenError, ReadError, Replica, ReplicatedNode, StateMachine,
 };
 use ringwright::{BuildError, Ended, Node};
 use serde::{Deserialize, Serialize};
@@ -288,7 +288,7 @@ impl Program {
                         .borrow_mut()
                         .expect(len >= before, "a local read goes back");
                 }
-                Ok(Err(ApplyError::Ended(ended))) => return ended,
+                Ok(Err(ReadError::Ended(ended))) => return ended,
                 _ => {}
             }
             sleep(POLL).await;

@@ -112,8 +112,8 @@ pub fn ensure(holds: bool, otherwise: Refusal) -> Result<()> {
 }
 
 /// Converts an error of the replica. The replica has already logged which members it is waiting for.
-pub fn unavailable(error: ApplyError) -> Status {
-    match error {
+pub fn unavailable(error: impl Into<ApplyError>) -> Status {
+    match error.into() {
         ApplyError::Unavailable(_) => Refusal::NoLeader.into(),
         ApplyError::Unknown(_) => Status::unavailable("etcdserver: request timed out"),
         ApplyError::Overloaded => Status::resource_exhausted("etcdserver: too many requests"),

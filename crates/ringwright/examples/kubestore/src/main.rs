@@ -23,7 +23,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use ringwright::Node;
-use ringwright::replication::{ApplyError, WithStorage};
+use ringwright::replication::WithStorage;
 use tokio::signal::unix::{SignalKind, signal};
 use tonic::transport::server::TcpIncoming;
 use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
@@ -102,7 +102,7 @@ fn server(options: &Options) -> Result<Server, Box<dyn Error>> {
 }
 
 /// Waits until the replica has ended, for example because the other members have retired this member's disk.
-async fn ended(member: &Member) -> ApplyError {
+async fn ended(member: &Member) -> ringwright::Ended {
     loop {
         match member.replica.status().await {
             Ok(_) => tokio::time::sleep(Duration::from_secs(1)).await,
@@ -157,7 +157,7 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
     let (mut trusted, replica) = (signal(SignalKind::user_defined1())?, member.replica.clone());
     tokio::spawn(async move {
         while trusted.recv().await.is_some() {
-            replica.trust();
+            replica.recovery().trust_local_state();
         }
     });
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replication::{ReplicatedNode, ApplyError, OldSnapshot, ClusterError, Replica, StateMachine};
+use ringwright::replication::{ReplicatedNode, ApplyError, OldSnapshot, CampaignError, Replica, StateMachine};
 use serde::{Deserialize, Serialize};
 
 /// The replicated state.
@@ -117,7 +117,7 @@ pub async fn wait_for_lock(locks: &Replica<Locks>, name: &str, session: u64) -> 
 }
 
 /// Prints the number of sessions and locks once a minute, on one instance only: the leader. Returns when the node has ended.
-pub async fn report(node: &ReplicatedNode, locks: &Replica<Locks>) -> Result<(), ClusterError> {
+pub async fn report(node: &ReplicatedNode, locks: &Replica<Locks>) -> Result<(), CampaignError> {
     let candidacy = node.campaign("reporter").await?;
     loop {
         let guard = candidacy.elected().await?;

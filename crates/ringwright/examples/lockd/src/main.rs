@@ -54,7 +54,7 @@ fn answer(reply: Result<Result<u64, Denied>, ApplyError>) -> Answer {
 async fn apply(State(app): App, headers: HeaderMap, command: Command) -> Answer {
     answer(match headers.get("request-id").map(|it| it.to_str().unwrap_or_default().parse()) {
         None => app.locks.apply(command).await,
-        Some(Ok(id)) => app.locks.apply_once(id, command).await,
+        Some(Ok(id)) => app.locks.apply(command).request_id(id).await,
         Some(Err(error)) => return Err((StatusCode::BAD_REQUEST, format!("{error}\n"))),
     })
 }

@@ -23,7 +23,7 @@ fn now() -> Duration {
 async fn open_session(locks: &Replica<Locks>) -> Option<u64> {
     let id = locks.request_id().await.ok()?;
     loop {
-        match locks.apply_once(id, Command::Open(TTL)).await {
+        match locks.apply(Command::Open(TTL)).request_id(id).await {
             Err(ApplyError::Unknown(_) | ApplyError::Unavailable(_)) => {}
             reply => return reply.ok()?.ok(),
         }

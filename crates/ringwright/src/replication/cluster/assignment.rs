@@ -12,12 +12,11 @@ use ringwright_replica::cluster::{ITEMS_MAX, Owner};
 use serde::Serialize;
 
 use super::candidacy::CandidacyHandle;
-use super::error::ClusterError;
 use super::guard::OwnerGuard;
 use super::leadership::registry_name;
 use super::publisher::PublishedChannels;
-use crate::replication::ReplicatedNode;
-use crate::replication::error::Refusal;
+use crate::Ended;
+use crate::replication::{ReplicatedNode, ShardsError};
 
 /// The maximum length of an encoded item, in bytes.
 const KEY_MAX: usize = 255;
@@ -68,8 +67,8 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// When awaited: [`Refusal::TooManyItems`] for more than 1024 items, [`Refusal::DuplicateItem`], [`Refusal::ItemTooLong`] for more than
-    /// 255 bytes, [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`]; [`ClusterError::Ended`] if the node has ended.
+    /// When awaited: for more than 1024 items, an item that is repeated or has more than 255 bytes,
+    /// an invalid name, too many candidacies, or if the node has ended.
     pub fn shards<T: Serialize>(
         &self,
         name: &str,
@@ -94,10 +93,10 @@ impl<T: Serialize> ShardsBuilder<T> {
     }
 
     /// Checks and encodes the items, and makes the node a candidate.
-    fn start(self) -> Result<Shards<T>, ClusterError> {
+    fn start(self) -> Result<Shards<T>, ShardsError> {
         let group = registry_name("assignment", &self.name)?;
         if self.items.len() > ITEMS_MAX {
-            return Err(Refusal::TooManyItems.into());
+            return Err(ShardsError::TooManyItems);
         }
         let mut items = BTreeMap::new();
         for item in self.items {
@@ -105,10 +104,10 @@ impl<T: Serialize> ShardsBuilder<T> {
                 .ok()
                 .filter(|it| it.len() <= KEY_MAX)
             else {
-                return Err(Refusal::ItemTooLong.into());
+                return Err(ShardsError::ItemTooLong);
             };
             if items.insert(key, item).is_some() {
-                return Err(Refusal::DuplicateItem.into());
+                return Err(ShardsError::DuplicateItem);
             }
         }
         let (cluster, keys) = (&self.node.cluster, items.keys().cloned().collect());
@@ -124,7 +123,7 @@ impl<T: Serialize> ShardsBuilder<T> {
 }
 
 impl<T: Serialize + Send + 'static> IntoFuture for ShardsBuilder<T> {
-    type Output = Result<Shards<T>, ClusterError>;
+    type Output = Result<Shards<T>, ShardsError>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
     fn into_future(self) -> Self::IntoFuture {
@@ -168,8 +167,8 @@ impl<T: Clone> Shards<T> {
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn next(&mut self) -> Result<(T, OwnerGuard), ClusterError> {
+    /// If the node has ended.
+    pub async fn next(&mut self) -> Result<(T, OwnerGuard), Ended> {
         loop {
             if let Some((item, guard)) = self.items_after_token(self.last, 1).pop() {
                 self.last = guard.token();
@@ -210,8 +209,8 @@ impl<T: Clone> Shards<T> {
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn resign(self) -> Result<(), ClusterError> {
+    /// If the node has ended.
+    pub async fn resign(self) -> Result<(), Ended> {
         self.candidacy.node.cluster.resign(&self.candidacy).await
     }
 }

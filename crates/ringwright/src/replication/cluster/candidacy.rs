@@ -8,8 +8,7 @@ use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::ClusterInput;
 use ringwright_replica::cluster::Candidacy;
 
-use crate::replication::ReplicatedNode;
-use crate::replication::error::Refusal;
+use crate::replication::{CampaignError, ReplicatedNode};
 
 /// The maximum number of leaderships and assignments of one process.
 const CANDIDACIES_MAX: usize = 1024;
@@ -40,10 +39,10 @@ impl Candidacies {
         group: String,
         candidacy_request: Candidacy,
         grace: Duration,
-    ) -> Result<Arc<CandidacyHandle>, Refusal> {
+    ) -> Result<Arc<CandidacyHandle>, CampaignError> {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.len() == CANDIDACIES_MAX && !all.contains_key(&group) {
-            return Err(Refusal::TooManyCandidacies);
+            return Err(CampaignError::TooManyCandidacies);
         }
         let candidacy = all.get(&group).and_then(Weak::upgrade).unwrap_or_else(|| {
             let (node, group, all) = (node.clone(), group.clone(), self.clone());

@@ -89,7 +89,7 @@ impl Ownership {
 /// [`Candidacy`](crate::replication::Candidacy) or [`Shards`](crate::replication::Shards). A guard alone also keeps the node a candidate.
 ///
 /// A process may be paused just after [`OwnerGuard::is_valid`] has returned true. So a system that must never accept a late write has to
-/// check the [fencing token](OwnerGuard::token), as [`Replica::apply_as`](crate::replication::Replica::apply_as) does.
+/// check the [fencing token](OwnerGuard::token), as [`Apply::guard`](crate::replication::Apply::guard) does.
 ///
 /// [`ReplicatedNode::campaign`](crate::replication::ReplicatedNode::campaign) and [`ReplicatedNode::shards`](crate::replication::ReplicatedNode::shards) have examples.
 #[derive(Clone, Debug)]

@@ -9,10 +9,11 @@ use ringwright_replica::cluster::{Command, Owner, Registry};
 use ringwright_runtime::watch;
 
 use super::candidacy::CandidacyHandle;
-use super::error::ClusterError;
 use super::guard::{OwnerGuard, Ownership};
-use crate::replication::ReplicatedNode;
-use crate::replication::error::Refusal;
+use crate::Ended;
+use crate::replication::{
+    CampaignError, ClusterError, HandOverRefusal, InvalidName, ReplicatedNode,
+};
 
 /// How long a leader may take to drop its lease guards when the leadership moves to another node.
 const GRACE: Duration = Duration::from_secs(1);
@@ -20,9 +21,9 @@ const GRACE: Duration = Duration::from_secs(1);
 const NAME_MAX: usize = 255;
 
 /// Checks the name of a leadership or an assignment, and returns its name in the registry, which has `kind` as a prefix.
-pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, ClusterError> {
+pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, InvalidName> {
     if name.is_empty() || name.len() > NAME_MAX || name.contains(char::is_control) {
-        return Err(Refusal::InvalidName(name.into()).into());
+        return Err(InvalidName(name.into()));
     }
     Ok(format!("{kind} {name}"))
 }
@@ -66,8 +67,8 @@ impl Candidacy {
     /// Waits until this node leads. Cancel safe.
     ///
     /// # Errors
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn elected(&self) -> Result<OwnerGuard, ClusterError> {
+    /// If the node has ended.
+    pub async fn elected(&self) -> Result<OwnerGuard, Ended> {
         let (cluster, mut ownerships) = (&self.candidacy.node.cluster, self.ownerships.clone());
         loop {
             if let Some(guard) = self.guard() {
@@ -96,15 +97,18 @@ impl Candidacy {
     ///
     /// # Errors
     ///
-    /// [`Refusal::NotLeader`], [`Refusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
-    pub async fn hand_over(&self, to: u32) -> Result<(), ClusterError> {
-        let ownership = self.ownership().ok_or(Refusal::NotLeader)?;
+    /// [`HandOverRefusal::NotLeader`], [`HandOverRefusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
+    pub async fn hand_over(&self, to: u32) -> Result<(), ClusterError<HandOverRefusal>> {
+        let ownership = self.ownership().ok_or(HandOverRefusal::NotLeader)?;
         let token = ownership.fence.token;
-        self.candidacy
+        let result = self
+            .candidacy
             .node
             .cluster
             .apply(Command::HandOver { token, to })
-            .await
+            .await;
+        // The registry has only one reason to refuse a hand-over.
+        result.map_err(|error| error.map_refusal(|_| HandOverRefusal::NoCandidate(to).into()))
     }
 
     /// Ends the candidacy for all its handles, and gives up the leadership at once, so stop the leader's work first. Another candidate
@@ -114,8 +118,8 @@ impl Candidacy {
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn resign(self) -> Result<(), ClusterError> {
+    /// If the node has ended.
+    pub async fn resign(self) -> Result<(), Ended> {
         self.candidacy.node.cluster.resign(&self.candidacy).await
     }
 }
@@ -146,8 +150,8 @@ impl Leader {
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Ended`] if the node has ended.
-    pub async fn changed(&mut self) -> Result<Option<Owner>, ClusterError> {
+    /// If the node has ended.
+    pub async fn changed(&mut self) -> Result<Option<Owner>, Ended> {
         loop {
             let now = self.now();
             if std::mem::replace(&mut self.seen, now.map(|it| it.token)) != self.seen {
@@ -186,13 +190,12 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::InvalidName`], [`Refusal::TooManyCandidacies`];
-    /// [`ClusterError::Ended`] if the node has ended.
+    /// If the name is invalid, the node has too many candidacies, or the node has ended.
     #[expect(
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
-    pub async fn campaign(&self, name: &str) -> Result<Candidacy, ClusterError> {
+    pub async fn campaign(&self, name: &str) -> Result<Candidacy, CampaignError> {
         let (group, cluster) = (registry_name("leadership", name)?, &self.cluster);
         // A leadership is a group with a single item, which has an empty name.
         let items = vec![Vec::new()];
@@ -211,7 +214,7 @@ impl ReplicatedNode {
         clippy::unused_async,
         reason = "like the other calls that start something"
     )]
-    pub async fn watch_leader(&self, name: &str) -> Result<Leader, ClusterError> {
+    pub async fn watch_leader(&self, name: &str) -> Result<Leader, InvalidName> {
         let (group, registry) = (
             registry_name("leadership", name)?,
             self.published.registry.clone(),

@@ -5,7 +5,6 @@
 
 mod assignment;
 mod candidacy;
-mod error;
 mod guard;
 mod leadership;
 mod peers;
@@ -20,20 +19,21 @@ use std::time::Duration;
 
 use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::Start;
-use ringwright_replica::cluster::{Candidacy as Items, Command, Profile, Registry};
+use ringwright_replica::cluster::{
+    self as registry, Candidacy as Items, Command, Profile, Registry,
+};
 use ringwright_runtime::{BoxFuture, host, watch};
 use tokio::sync::{mpsc, oneshot};
 
-use crate::Node;
-use crate::replication::ReplicatedNode;
 use crate::replication::agreed::{AgreedPeers, Channels, KeyChange};
 use crate::replication::coordination::{Coordination, Request as CoordinationRequest};
 use crate::replication::heartbeat::Heartbeat;
 use crate::replication::replica::{self, OpenError, Parts, PreparedReplica, RegistryState};
+use crate::replication::{ApplyError, CampaignError, ClusterError, ReplicatedNode, Waiting};
+use crate::{Ended, Node};
 use candidacy::{Candidacies, CandidacyHandle};
 
 pub use assignment::{Shards, ShardsBuilder};
-pub use error::ClusterError;
 pub use guard::OwnerGuard;
 pub use leadership::{Candidacy, Leader};
 pub(crate) use publisher::{PublishedChannels, Publisher};
@@ -134,15 +134,13 @@ pub(super) fn start(
 }
 
 impl Handle {
-    fn ended(&self) -> ClusterError {
-        ClusterError::Ended(self.registry.why_ended())
+    fn ended(&self) -> Ended {
+        self.registry.why_ended()
     }
 
     /// Fails if the cluster has ended on this node.
-    fn check(&self) -> Result<(), ClusterError> {
-        self.registry
-            .end()
-            .map_or(Ok(()), |why| Err(ClusterError::Ended(why)))
+    fn check(&self) -> Result<(), Ended> {
+        self.registry.end().map_or(Ok(()), Err)
     }
 
     /// Makes this node a candidate for a leadership or an assignment.
@@ -152,18 +150,14 @@ impl Handle {
         group: String,
         candidacy_request: Items,
         grace: Duration,
-    ) -> Result<Arc<CandidacyHandle>, ClusterError> {
+    ) -> Result<Arc<CandidacyHandle>, CampaignError> {
         self.check()?;
-        Ok(self
-            .candidacies
-            .submit(node, group, candidacy_request, grace)?)
+        self.candidacies
+            .submit(node, group, candidacy_request, grace)
     }
 
     /// Ends a candidacy, and waits until its lease guards have become invalid.
-    fn resign<'a>(
-        &'a self,
-        candidacy: &'a CandidacyHandle,
-    ) -> BoxFuture<'a, Result<(), ClusterError>> {
+    fn resign<'a>(&'a self, candidacy: &'a CandidacyHandle) -> BoxFuture<'a, Result<(), Ended>> {
         Box::pin(async move {
             candidacy.resign();
             candidacy.node.flush().await;
@@ -172,21 +166,37 @@ impl Handle {
     }
 
     /// Applies a command to the registry, and waits for the result.
-    fn apply(&self, command: Command) -> BoxFuture<'_, Result<(), ClusterError>> {
+    fn apply(
+        &self,
+        command: Command,
+    ) -> BoxFuture<'_, Result<(), ClusterError<registry::Refusal>>> {
         Box::pin(async move {
             let command =
                 postcard::to_allocvec(&command).expect("serialization to a vector never fails");
-            let reply = self.registry.apply(command, None).await;
-            let reply =
-                postcard::from_bytes::<Result<(), _>>(&reply.map_err(ClusterError::of_registry)?);
+            let reply = self
+                .registry
+                .apply(command, None)
+                .await
+                .map_err(|error| match error {
+                    ApplyError::Unavailable(waiting) => ClusterError::Unavailable(waiting),
+                    ApplyError::Overloaded | ApplyError::WrongState => {
+                        ClusterError::Unavailable(Waiting::default())
+                    }
+                    ApplyError::Unknown(waiting) => ClusterError::Unknown(waiting),
+                    ApplyError::Ended(why) => ClusterError::Ended(why),
+                    other => unreachable!(
+                        "the registry's commands have no fence, and never fail: {other}"
+                    ),
+                })?;
+            let reply = postcard::from_bytes::<Result<(), _>>(&reply);
             reply
                 .expect("this node has encoded the reply")
-                .map_err(ClusterError::of_refusal)
+                .map_err(ClusterError::Refused)
         })
     }
 
     /// Waits for a change of something that the node publishes.
-    async fn changed<T>(&self, watched: &mut watch::Receiver<T>) -> Result<(), ClusterError> {
+    async fn changed<T>(&self, watched: &mut watch::Receiver<T>) -> Result<(), Ended> {
         watched.changed().await.map_err(|_| self.ended())
     }
 }

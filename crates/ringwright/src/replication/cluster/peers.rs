@@ -9,19 +9,21 @@ use std::time::Duration;
 use ringwright_node::unstable::Secret;
 use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, ReplicaId, View};
 use ringwright_replica::Voters;
-use ringwright_replica::cluster::{Command, PeerChange};
+use ringwright_replica::cluster::{self as registry, Command, PeerChange};
 use ringwright_runtime::watch;
 use ringwright_totem::NodeId;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 
 use super::DATA_MAX;
-use super::error::ClusterError;
 use super::view::Peers;
+use crate::Ended;
 use crate::address::Address;
-use crate::replication::ReplicatedNode;
-use crate::replication::error::{Refusal, Waiting};
+use crate::replication::error::Waiting;
 use crate::replication::replica::TIMEOUT;
+use crate::replication::{
+    BootstrapRefusal, ClusterError, DataError, KeyError, PeerRefusal, ReplicatedNode,
+};
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -48,22 +50,18 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::AlreadyBootstrapped`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
+    /// [`BootstrapRefusal::AlreadyBootstrapped`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
     /// minute, with the peers that are missing.
-    pub async fn bootstrap(&self) -> Result<(), ClusterError> {
+    pub async fn bootstrap(&self) -> Result<(), ClusterError<BootstrapRefusal>> {
         let cluster = &self.cluster;
         let has_cluster = self.runtime.query(|core| {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
         });
         // Waiting for the status ensures that the event loop has started the cluster before the query runs.
-        cluster
-            .registry
-            .status()
-            .await
-            .map_err(ClusterError::of_registry)?;
-        if has_cluster.await.map_err(ClusterError::of_node)? {
-            return Err(Refusal::AlreadyBootstrapped.into());
+        cluster.registry.status().await?;
+        if has_cluster.await.map_err(Ended::of_request)? {
+            return Err(BootstrapRefusal::AlreadyBootstrapped.into());
         }
         let (_request, mut view) = (FoundingRequest(self), self.published.view.clone());
         self.coordinate(ClusterInput::Found(true).into());
@@ -75,14 +73,10 @@ impl ReplicatedNode {
         };
         match timeout(CHANGE_TIMEOUT, served).await {
             Ok(Ok(true)) => Ok(()),
-            Ok(Ok(false)) => Err(Refusal::AlreadyBootstrapped.into()),
-            Ok(Err(_)) => Err(cluster.ended()),
+            Ok(Ok(false)) => Err(BootstrapRefusal::AlreadyBootstrapped.into()),
+            Ok(Err(_)) => Err(cluster.ended().into()),
             Err(_) => {
-                let status = cluster
-                    .registry
-                    .status()
-                    .await
-                    .map_err(ClusterError::of_registry)?;
+                let status = cluster.registry.status().await?;
                 Err(ClusterError::Unknown(status.into()))
             }
         }
@@ -99,11 +93,11 @@ impl ReplicatedNode {
     /// the future has been polled, the data are replaced even if the future is dropped.
     ///
     /// # Errors
-    /// [`Refusal::DataTooLong`] for more than 1024 bytes; [`ClusterError::Ended`] if the node has ended.
-    pub async fn set_data(&self, data: impl Into<Vec<u8>>) -> Result<(), ClusterError> {
+    /// [`DataError::TooLong`] for more than 1024 bytes, or if the node has ended.
+    pub async fn set_data(&self, data: impl Into<Vec<u8>>) -> Result<(), DataError> {
         let data = data.into();
         if data.len() > DATA_MAX {
-            return Err(Refusal::DataTooLong.into());
+            return Err(DataError::TooLong);
         }
         self.cluster.check()?;
         self.coordinate(ClusterInput::Data(data).into());
@@ -128,12 +122,19 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::InvalidPeer`] if the address is invalid or has the wrong IP version; [`Refusal::AddressTaken`];
-    /// [`Refusal::NotInNodelist`]; [`Refusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
+    /// [`PeerRefusal::InvalidPeer`] if the address is invalid or has the wrong IP version; [`PeerRefusal::AddressTaken`];
+    /// [`PeerRefusal::NotInNodelist`]; [`PeerRefusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
     /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the change within 5 s, or if
     /// the replicas haven't applied it after a minute.
-    pub async fn add_peer(&self, id: u32, address: impl Into<Address>) -> Result<(), ClusterError> {
-        let place = address.into().of_peer(id).map_err(Refusal::InvalidPeer)?;
+    pub async fn add_peer(
+        &self,
+        id: u32,
+        address: impl Into<Address>,
+    ) -> Result<(), ClusterError<PeerRefusal>> {
+        let place = address
+            .into()
+            .of_peer(id)
+            .map_err(PeerRefusal::InvalidPeer)?;
         let peers = self.published.members.borrow().addresses.clone();
         for other in peers
             .values()
@@ -141,18 +142,18 @@ impl ReplicatedNode {
         {
             other
                 .check_same_ip_version(&place)
-                .map_err(Refusal::InvalidPeer)?;
+                .map_err(PeerRefusal::InvalidPeer)?;
         }
         // The query would fail before the event loop has bound its socket.
         self.runtime
             .until(|_| true)
             .await
-            .map_err(ClusterError::of_node)?;
+            .map_err(Ended::of_request)?;
         let lacks_node = self
             .runtime
             .query(move |core| !core.config().admits(NodeId(id)));
-        if lacks_node.await.map_err(ClusterError::of_node)? {
-            return Err(Refusal::NotInNodelist(id).into());
+        if lacks_node.await.map_err(Ended::of_request)? {
+            return Err(PeerRefusal::NotInNodelist(id).into());
         }
         self.change_peers(PeerChange::Add(id, place.to_string()))
             .await?;
@@ -177,11 +178,11 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::Needed`] unless, within 5 s, a majority of the other voters is
-    /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica. [`Refusal::OnlyCopy`] if
+    /// [`PeerRefusal::Needed`] unless, within 5 s, a majority of the other voters is
+    /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica. [`PeerRefusal::OnlyCopy`] if
     /// a replica that this node hasn't declared needs the peer's disk. Otherwise as
     /// [`ReplicatedNode::add_peer`].
-    pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError> {
+    pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError<PeerRefusal>> {
         self.change_peers(PeerChange::Remove(id)).await?;
         self.await_change(id, false, |members, view| {
             members.has_majority
@@ -192,31 +193,39 @@ impl ReplicatedNode {
     }
 
     /// Commits a change of the peers, bound to the state on which it was checked.
-    pub(super) async fn change_peers(&self, change: PeerChange) -> Result<(), ClusterError> {
+    pub(super) async fn change_peers(
+        &self,
+        change: PeerChange,
+    ) -> Result<(), ClusterError<PeerRefusal>> {
         let (cluster, deadline) = (&self.cluster, Instant::now() + TIMEOUT);
         loop {
             let barrier = cluster.registry.barrier().await;
-            barrier.map_err(ClusterError::of_registry)?;
-            let view = self.view().await.map_err(ClusterError::Ended)?;
+            barrier?;
+            let view = self.view().await?;
             if let PeerChange::Remove(id) = change {
                 self.check_removal(id, &view).await?;
             }
             let (seen, change) = (view.registry.peer_changes(), change.clone());
-            match cluster.apply(Command::Peers { seen, change }).await {
+            match cluster
+                .apply(Command::Peers { seen, change })
+                .await
+                .map_err(of_registry)
+            {
                 // The caller still waits, so the call may take effect after the other change.
-                Err(ClusterError::Refused(Refusal::PeersChanged)) if Instant::now() < deadline => {}
+                Err(ClusterError::Refused(PeerRefusal::PeersChanged))
+                    if Instant::now() < deadline => {}
                 result => return result,
             }
         }
     }
 
     /// Fails if the cluster or a replica can't go on without the peer `id`.
-    async fn check_removal(&self, id: u32, view: &View) -> Result<(), ClusterError> {
+    async fn check_removal(&self, id: u32, view: &View) -> Result<(), ClusterError<PeerRefusal>> {
         // A replica that runs moves to the remaining voters first. A replica that doesn't run
         // can't.
         let mut needing = view.replicas_needing(id);
         if let Some(name) = needing.find(|name| !view.declared.contains(*name)) {
-            return Err(Refusal::OnlyCopy(id, name.into()).into());
+            return Err(PeerRefusal::OnlyCopy(id, name.into()).into());
         }
         if view.registry.staying_voters().contains(&id) {
             self.confirm_majority_without(id, true).await?;
@@ -230,17 +239,17 @@ impl ReplicatedNode {
         &self,
         id: u32,
         is_removed: bool,
-    ) -> Result<(), ClusterError> {
+    ) -> Result<(), ClusterError<PeerRefusal>> {
         let cluster = &self.cluster;
         // A voter that was killed or paused a moment ago still counts as healthy, so the voters
         // have to store a new entry. Releasing no token changes nothing else.
         let probe = cluster.apply(Command::Release(BTreeSet::new())).await;
         probe.map_err(|error| match error {
             ClusterError::Unknown(waiting) => ClusterError::Unavailable(waiting),
-            other => other,
+            other => of_registry(other),
         })?;
         let status = cluster.registry.status().await;
-        let index = status.map_err(ClusterError::of_registry)?.applied;
+        let index = status?.applied;
         let is_confirmed = move |core: &Coordinator| {
             let status = core.status(ReplicaId::REGISTRY)?;
             let has_stored = |node| {
@@ -255,9 +264,9 @@ impl ReplicatedNode {
             .until(move |core| core.coordinator().and_then(is_confirmed).unwrap_or(true));
         timeout(TIMEOUT, confirmed)
             .await
-            .map_err(|_| Refusal::Needed(id))?
-            .map_err(ClusterError::of_node)?;
-        cluster.check()
+            .map_err(|_| PeerRefusal::Needed(id))?
+            .map_err(Ended::of_request)?;
+        Ok(cluster.check()?)
     }
 
     /// Adds the peer `new`, waits until it has all data and votes, and then removes the peer `old`.
@@ -274,7 +283,7 @@ impl ReplicatedNode {
         old: u32,
         new: u32,
         address: impl Into<Address>,
-    ) -> Result<(), ClusterError> {
+    ) -> Result<(), ClusterError<PeerRefusal>> {
         self.add_peer(new, address).await?;
         if old == new {
             return Ok(());
@@ -290,7 +299,7 @@ impl ReplicatedNode {
         id: u32,
         votes: bool,
         is_done: impl Fn(&Peers, &View) -> bool,
-    ) -> Result<(), ClusterError> {
+    ) -> Result<(), ClusterError<PeerRefusal>> {
         let cluster = &self.cluster;
         let applied = async {
             let mut members = self.published.members.clone();
@@ -308,7 +317,7 @@ impl ReplicatedNode {
                 core.coordinator()
                     .is_none_or(|it| it.have_replicas_applied(id, votes))
             });
-            applied.await.map_err(ClusterError::of_node)
+            applied.await.map_err(Ended::of_request)
         };
         let waiting = || {
             let view = self.published.view.borrow();
@@ -328,7 +337,8 @@ impl ReplicatedNode {
         };
         timeout(CHANGE_TIMEOUT, applied)
             .await
-            .map_err(|_| waiting())?
+            .map_err(|_| waiting())??;
+        Ok(())
     }
 
     /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
@@ -342,14 +352,26 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::KeyTooShort`]; [`ClusterError::Ended`] if the node has
-    /// ended.
-    pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), ClusterError> {
+    /// [`KeyError::TooShort`], or if the node has ended.
+    pub async fn change_key(&self, secret: impl AsRef<[u8]>) -> Result<(), KeyError> {
         let key = Secret::new(secret.as_ref()).credentials(&self.cluster.name);
-        let key = key.map_err(|_| Refusal::KeyTooShort(secret.as_ref().len()))?;
+        let key = key.map_err(|_| KeyError::TooShort(secret.as_ref().len()))?;
         let (reply, answer) = oneshot::channel();
         // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
         let _ = self.cluster.key_changes.send((key, reply)).await;
-        answer.await.map_err(|_| self.cluster.ended())
+        answer.await.map_err(|_| self.cluster.ended().into())
     }
+}
+
+/// Converts the registry's refusal of a change of the peers.
+fn of_registry(error: ClusterError<registry::Refusal>) -> ClusterError<PeerRefusal> {
+    error.map_refusal(|refusal| {
+        ClusterError::Refused(match refusal {
+            registry::Refusal::AddressTaken(node) => PeerRefusal::AddressTaken(node),
+            registry::Refusal::Needed(node) => PeerRefusal::Needed(node),
+            registry::Refusal::Outgrown(node) => PeerRefusal::Outgrown(node),
+            registry::Refusal::Outdated => PeerRefusal::PeersChanged,
+            registry::Refusal::NoCandidate(_) => unreachable!("only a hand-over names a candidate"),
+        })
+    })
 }

@@ -3,14 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringwright_node::unstable::coordination::{ClusterInput, View};
+use ringwright_node::unstable::coordination::{self, ClusterInput, View};
 use ringwright_replica::cluster::PeerChange;
 use tokio::time::timeout;
 
-use super::error::ClusterError;
-use crate::replication::ReplicatedNode;
-use crate::replication::error::{Refusal, Waiting};
-use crate::replication::replica::{ApplyError, TIMEOUT};
+use crate::Ended;
+use crate::replication::error::Waiting;
+use crate::replication::replica::TIMEOUT;
+use crate::replication::{ClusterError, RecoverRefusal, ReplicatedNode};
 
 /// What [`ReplicatedNode::recover`] has done.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,15 +44,15 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`Refusal::HasMajority`] if there is nothing to do; [`Refusal::NoData`] if a replica would
-    /// go on empty; [`Refusal::Absent`], [`Refusal::Unnamed`] or [`Refusal::NoVoter`] unless
+    /// [`RecoverRefusal::HasMajority`] if there is nothing to do; [`RecoverRefusal::NoData`] if a replica would
+    /// go on empty; [`RecoverRefusal::Absent`], [`RecoverRefusal::Unnamed`] or [`RecoverRefusal::NoVoter`] unless
     /// `nodes` are exactly the present nodes. [`ClusterError::Unavailable`] if a replica doesn't
     /// know yet whether it has lost its majority, and [`ClusterError::Unknown`] if a step isn't
     /// complete after 5 s.
     pub async fn recover(
         &self,
         nodes: impl IntoIterator<Item = u32>,
-    ) -> Result<Recovered, ClusterError> {
+    ) -> Result<Recovered, ClusterError<RecoverRefusal>> {
         let (cluster, nodes): (_, BTreeSet<u32>) = (&self.cluster, nodes.into_iter().collect());
         self.probe_majorities(&nodes).await?;
         let names = self.replicas_to_recover(nodes.clone()).await?;
@@ -64,7 +64,11 @@ impl ReplicatedNode {
             if !is_registry && !names.contains(&replica.name) {
                 continue;
             }
-            match replica.force(nodes.clone()).await {
+            match replica
+                .force(nodes.clone())
+                .await
+                .map_err(|error| error.map_refusal(of_core))
+            {
                 Ok((commands, shut_out)) => {
                     is_changed = true;
                     recovered.given_up.extend(shut_out);
@@ -72,17 +76,17 @@ impl ReplicatedNode {
                         .commands
                         .extend((!is_registry).then_some((replica.name, commands)));
                 }
-                Err(ApplyError::Refused(Refusal::HasMajority)) => {}
+                Err(ClusterError::Refused(RecoverRefusal::HasMajority)) => {}
                 // A refusal would claim that the whole call has changed nothing.
-                Err(ApplyError::Refused(_)) if is_changed => {
+                Err(ClusterError::Refused(_)) if is_changed => {
                     return Err(ClusterError::Unknown(Waiting::default()));
                 }
-                Err(error) => return Err(ClusterError::of_registry(error)),
+                Err(error) => return Err(error),
             }
         }
         let lost = self.give_up_disks(&nodes).await?;
         if !is_changed && lost.is_empty() {
-            return Err(Refusal::HasMajority.into());
+            return Err(RecoverRefusal::HasMajority.into());
         }
         recovered.given_up.extend(lost);
         Ok(recovered)
@@ -90,7 +94,10 @@ impl ReplicatedNode {
 
     /// Waits until each replica has either heard from its majority or noticed its loss. An idle
     /// replica notices a loss late, and a recovery would leave it without a majority for good.
-    async fn probe_majorities(&self, nodes: &BTreeSet<u32>) -> Result<(), ClusterError> {
+    async fn probe_majorities(
+        &self,
+        nodes: &BTreeSet<u32>,
+    ) -> Result<(), ClusterError<RecoverRefusal>> {
         for replica in self.all_replicas() {
             let status_with_majority = async || {
                 let status = replica.status().await.ok();
@@ -113,20 +120,20 @@ impl ReplicatedNode {
     pub(crate) async fn replicas_to_recover(
         &self,
         nodes: BTreeSet<u32>,
-    ) -> Result<BTreeSet<String>, ClusterError> {
+    ) -> Result<BTreeSet<String>, ClusterError<RecoverRefusal>> {
         let query = self.runtime.query(move |core| {
             core.coordinator()
                 .map_or(Ok(BTreeSet::new()), |core| core.replicas_to_recover(&nodes))
         });
-        Ok(query
-            .await
-            .map_err(ClusterError::of_node)?
-            .map_err(Refusal::of_core)?)
+        query.await.map_err(Ended::of_request)?.map_err(of_core)
     }
 
     /// Gives up the missing disks that a replica needs, and returns their nodes.
-    async fn give_up_disks(&self, present: &BTreeSet<u32>) -> Result<BTreeSet<u32>, ClusterError> {
-        let view = self.view().await.map_err(ClusterError::Ended)?;
+    async fn give_up_disks(
+        &self,
+        present: &BTreeSet<u32>,
+    ) -> Result<BTreeSet<u32>, ClusterError<RecoverRefusal>> {
+        let view = self.view().await?;
         let (me, lost) = (self.me(), needed_disks(&view, self.me(), present));
         if lost.contains(&me) {
             self.coordinate(ClusterInput::GiveUpEarlierDisk.into());
@@ -138,7 +145,12 @@ impl ReplicatedNode {
         }
         let absent = &lost - present;
         if !absent.is_empty() {
-            self.change_peers(PeerChange::GiveUpDisks(absent)).await?;
+            // Earlier steps may have taken effect, so a change of the peers that comes between is no
+            // refusal of the whole call.
+            let result = self.change_peers(PeerChange::GiveUpDisks(absent)).await;
+            result.map_err(|error| {
+                error.map_refusal(|_| ClusterError::Unknown(Waiting::default()))
+            })?;
         }
         Ok(lost)
     }
@@ -160,4 +172,16 @@ pub(crate) fn needed_disks(view: &View, me: u32, present: &BTreeSet<u32>) -> BTr
                 .any(|name| !view.declared.contains(name))
     });
     nodes
+}
+
+/// Converts the sans-IO node's refusal to go on with fewer voters.
+fn of_core(refusal: coordination::Refusal) -> ClusterError<RecoverRefusal> {
+    ClusterError::Refused(match refusal {
+        coordination::Refusal::NoVoter => RecoverRefusal::NoVoter,
+        coordination::Refusal::HasMajority => RecoverRefusal::HasMajority,
+        coordination::Refusal::NoData(name) => RecoverRefusal::NoData(name),
+        coordination::Refusal::Absent(nodes) => RecoverRefusal::Absent(nodes),
+        coordination::Refusal::Unnamed(nodes) => RecoverRefusal::Unnamed(nodes),
+        other => unreachable!("only a skip is refused with {other:?}"),
+    })
 }

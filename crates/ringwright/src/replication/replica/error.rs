@@ -1,13 +1,17 @@
-//! The errors of opening a replica ([`OpenError`]), of calling it ([`ApplyError`]), and of following its changes ([`ChangesError`]).
+//! The errors of opening a replica ([`OpenError`]), of commands ([`ApplyError`]), of reads ([`ReadError`]), and of following its changes ([`ChangesError`]).
 
 use std::io;
 use std::path::{Path, PathBuf};
 
+use ringwright_replica::NotReady;
 use ringwright_replica::format::Unreadable;
+use ringwright_runtime::RequestError;
+use ringwright_totem::Rejected;
+use ringwright_totem::group::JoinError;
 
 use crate::error::Ended;
 use crate::replication::ClusterError;
-use crate::replication::error::{Effect, Refusal, Waiting};
+use crate::replication::error::{Effect, Waiting};
 
 /// Returns the error for a file that another release of ringwright has written.
 pub(super) fn unreadable(path: &Path, why: Unreadable) -> io::Error {
@@ -22,9 +26,15 @@ pub(super) fn unreadable(path: &Path, why: Unreadable) -> io::Error {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum OpenError {
-    /// The node refuses to open the replica, for example because it already has a replica of that name.
-    #[error("{0}")]
-    Refused(Refusal),
+    /// The replica's name is too long.
+    #[error("the name is too long")]
+    NameTooLong,
+    /// This node has already declared a replica of that name.
+    #[error("this node already runs a replica of that name")]
+    AlreadyOpen,
+    /// The node has 4096 sessions and replicas already.
+    #[error("a node has at most 4096 sessions and replicas")]
+    TooManyGroups,
     /// The node has no directory, and the replica wasn't asked to be [in
     /// memory](super::ReplicaBuilder::in_memory).
     #[error(
@@ -49,20 +59,22 @@ pub enum OpenError {
     Ended(PathBuf, Ended),
     /// The node has ended.
     #[error("the replica cannot start: {0}")]
-    Cluster(ClusterError),
+    NodeEnded(Ended),
 }
 
 impl OpenError {
     /// Converts the error of a request to the event loop.
-    pub(super) fn of_node(error: ringwright_runtime::RequestError) -> Self {
-        match ClusterError::of_node(error) {
-            ClusterError::Refused(why) => Self::Refused(why),
-            other => Self::Cluster(other),
+    pub(super) fn of_node(error: RequestError) -> Self {
+        match error {
+            RequestError::GroupName => Self::NameTooLong,
+            RequestError::Rejected(Rejected::Join(JoinError::AlreadyIn)) => Self::AlreadyOpen,
+            RequestError::Rejected(Rejected::Join(JoinError::TooMany)) => Self::TooManyGroups,
+            other => Self::NodeEnded(Ended::of_request(other)),
         }
     }
 }
 
-/// Why a call of a replica failed. [`ApplyError::effect`] says whether its command was applied.
+/// Why a command has failed. [`ApplyError::effect`] says whether it was applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApplyError {
@@ -76,7 +88,7 @@ pub enum ApplyError {
     /// The reply timed out. The command may have been applied, or may be later.
     #[error("timeout: the command may have been applied, or may be later{0}")]
     Unknown(Waiting),
-    /// `apply` has panicked, and an operator has had the command [skipped](super::Replica::skip).
+    /// `apply` has panicked, and an operator has had the command [skipped](super::Recovery::skip).
     #[error("the command has panicked, and was skipped")]
     Panicked,
     /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
@@ -98,16 +110,19 @@ pub enum ApplyError {
     /// The command was applied, but its reply can't be encoded and decoded again.
     #[error("the command was applied, but its reply cannot be encoded and decoded again")]
     UnencodableReply,
-    /// The call doesn't fit the replica's state. Nothing was changed.
-    #[error("{0}")]
-    Refused(Refusal),
+    /// The encoded command has this many bytes. It was not applied.
+    #[error("the command has {0} bytes, and may have at most 16 MiB")]
+    TooLong(usize),
+    /// This node's state of the replica is [wrong](NotReady::WrongState). Call another node.
+    #[error("{}", NotReady::WrongState)]
+    WrongState,
     /// The replica has ended. The command may have been applied.
     #[error("the replica has ended: {0}")]
-    Ended(Ended),
+    Ended(#[from] Ended),
 }
 
 impl ApplyError {
-    /// Returns whether the call's command has taken effect. A read never has any.
+    /// Returns whether the command has taken effect.
     #[must_use]
     pub fn effect(&self) -> Effect {
         match self {
@@ -117,9 +132,46 @@ impl ApplyError {
             | Self::Deposed
             | Self::RequestReused
             | Self::UnencodableCommand
-            | Self::Refused(_) => Effect::None,
+            | Self::TooLong(_)
+            | Self::WrongState => Effect::None,
             Self::Unknown(_) | Self::RequestExpired | Self::Ended(_) => Effect::Unknown,
             Self::UnencodableReply | Self::ReplyForgotten => Effect::Applied,
+        }
+    }
+}
+
+/// Why a read has failed. A read changes nothing, so it is safe to repeat.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadError {
+    /// This node's state of the replica is [wrong](NotReady::WrongState). Call another node.
+    #[error("{}", NotReady::WrongState)]
+    WrongState,
+    /// No majority of the voters was available in time.
+    #[error("timeout: nothing was read{0}")]
+    Unavailable(Waiting),
+    /// The replica has ended.
+    #[error("the replica has ended: {0}")]
+    Ended(#[from] Ended),
+}
+
+impl<R> From<ReadError> for ClusterError<R> {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Unavailable(waiting) => Self::Unavailable(waiting),
+            ReadError::WrongState => Self::Unavailable(Waiting::default()),
+            ReadError::Ended(why) => Self::Ended(why),
+        }
+    }
+}
+
+/// A function that reads and then writes can return this error for both.
+impl From<ReadError> for ApplyError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::Unavailable(waiting) => Self::Unavailable(waiting),
+            ReadError::WrongState => Self::WrongState,
+            ReadError::Ended(why) => Self::Ended(why),
         }
     }
 }

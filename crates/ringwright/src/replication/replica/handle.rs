@@ -26,8 +26,8 @@ use super::open;
 use super::remote::Remote;
 use super::state::{Applier, DynMachine, RegistryState};
 use super::worker::Worker;
+use crate::replication::ReplicatedNode;
 use crate::replication::coordination::Request as CoordinationRequest;
-use crate::replication::{ClusterError, Refusal, ReplicatedNode};
 
 /// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
 /// least 1 KiB, so at most 4,096 commands are in flight.
@@ -54,7 +54,7 @@ pub(crate) async fn prepare(
     directory: Option<PathBuf>,
     backup: Option<PathBuf>,
 ) -> Result<PreparedReplica, OpenError> {
-    group_name(name).ok_or(OpenError::Refused(Refusal::NameTooLong))?;
+    group_name(name).ok_or(OpenError::NameTooLong)?;
     let (opened, claim) = open::open(state, name, directory, backup).await?;
     Ok(PreparedReplica {
         name: name.into(),
@@ -121,7 +121,7 @@ impl PreparedReplica {
         node.coordinate(CoordinationRequest::Open(id, hosted, input, reply));
         match answer.await {
             Ok(opened) => opened.map_err(|why| OpenError::of_node(RequestError::Rejected(why)))?,
-            Err(_) => return Err(OpenError::Cluster(ClusterError::Ended(node.ended().await))),
+            Err(_) => return Err(OpenError::NodeEnded(node.ended().await)),
         }
         node.replicas.insert(handle.remote.clone());
         handle.node = Some(node);
@@ -273,7 +273,7 @@ impl Handle {
     ) -> BoxFuture<'_, Result<Vec<u8>, ApplyError>> {
         let issue = async move {
             if command.len() > COMMAND_BYTES_MAX {
-                return Err(ApplyError::Refused(Refusal::CommandTooLong(command.len())));
+                return Err(ApplyError::TooLong(command.len()));
             }
             let share = u32::try_from(command.len() >> 10)
                 .map_or(IN_FLIGHT_KIB_MAX, |it| it.clamp(1, IN_FLIGHT_KIB_MAX));

@@ -18,34 +18,35 @@ use ringwright_replica::format::backup::Manifest;
 use ringwright_replica::{Backup, Condition, Failure, Output, Replica, Voters};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{host, observer, watch};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tracing::{error, info, warn};
 
-use super::callers::{Caller, Callers, Reply};
+use super::callers::{Caller, Callers};
 use super::error::ApplyError;
 use super::jobs::Files;
-use super::message::{ForcedVoters, JobResult, Mailbox, Message, Query};
+use super::message::{ForcedVoters, JobResult, Mailbox, Message, OperatorReply, Query};
 use super::open;
 use super::state::RegistryState;
 use super::threads::SnapshotJobs;
 use super::worker::Work;
 use crate::error::Ended;
-use crate::replication::error::{Refusal, Waiting, list};
+use crate::replication::error::{Waiting, list};
+use crate::replication::{ClusterError, ReadError};
 
 /// A call that is waiting for the sans-IO node, which knows it only by its number.
 enum Call {
     /// Queries that arrived in the same turn of the event loop, and whether they are linearizable.
     Queries(Vec<Query>, bool),
     /// A call that skips a command, or only waits for a read barrier.
-    Plain(Reply<()>),
+    Barrier(oneshot::Sender<Result<(), ReadError>>),
     /// A call of `force`.
-    Force(Reply<ForcedVoters>),
+    Operator(OperatorReply),
 }
 
 /// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
 struct GatheredRequests {
-    /// The encoded commands. A command of `apply_as` or `apply_once` comes with the condition under which it may be applied.
+    /// The encoded commands. A command with a guard or a request id comes with the condition under which it may be applied.
     commands: Vec<(Vec<u8>, Option<Condition>)>,
     /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,
@@ -167,12 +168,15 @@ impl HostedReplica {
         let id = self.mailbox.id;
         let mut tell = |input| inputs.push_back(Input::Replica(id, input));
         let is_wrong = || core.replica(id).is_some_and(Replica::has_wrong_state);
-        let refusal = || ApplyError::Refused(Refusal::WrongState);
         match message {
-            Message::Read(query) | Message::Peek(query) if is_wrong() => query(Err(refusal())),
+            Message::Read(query) | Message::Peek(query) if is_wrong() => {
+                query(Err(ReadError::WrongState))
+            }
             Message::Command(.., caller) if is_wrong() => {
                 // The reply would come from the wrong state. The caller may be gone.
-                let _ = caller.reply.map(|reply| reply.send(Err(refusal())));
+                let _ = caller
+                    .reply
+                    .map(|reply| reply.send(Err(ApplyError::WrongState)));
             }
             Message::Command(.., caller)
                 if core
@@ -182,7 +186,9 @@ impl HostedReplica {
                 // The caller may be gone.
                 let _ = caller.reply.map(|it| it.send(Err(ApplyError::Overloaded)));
             }
-            Message::Barrier(reply) => tell(ReplicaInput::Read(self.add_call(Call::Plain(reply)))),
+            Message::Barrier(reply) => {
+                tell(ReplicaInput::Read(self.add_call(Call::Barrier(reply))))
+            }
             Message::Compare => tell(ReplicaInput::Compare),
             Message::Command(payload, condition, caller) => {
                 self.gathered.commands.push((payload, condition));
@@ -191,11 +197,11 @@ impl HostedReplica {
             Message::Read(query) => self.gathered.reads.push(query),
             Message::Peek(query) => self.gathered.peeks.push(query),
             Message::Force(voters, reply) => {
-                let call = self.add_call(Call::Force(reply));
+                let call = self.add_call(Call::Operator(reply));
                 tell(ReplicaInput::Force { call, voters });
             }
             Message::Skip(index, reply) => {
-                let call = self.add_call(Call::Plain(reply));
+                let call = self.add_call(Call::Operator(reply));
                 tell(ReplicaInput::Skip { call, index });
             }
             Message::Trust => tell(ReplicaInput::Trust),
@@ -296,8 +302,8 @@ impl HostedReplica {
                     self.send_work(Work::Queries(queries, is_linearizable));
                 }
                 // The caller may be gone.
-                Some(Call::Plain(reply)) => drop(reply.send(Ok(()))),
-                Some(Call::Force(_)) | None => {}
+                Some(Call::Barrier(reply)) => drop(reply.send(Ok(()))),
+                Some(Call::Operator(_)) | None => {}
             },
             Output::Voters(voters) => self.log_voters(voters),
             // The registry has no worker. Its commands only fail if they can't be decoded.
@@ -334,7 +340,7 @@ impl HostedReplica {
             Output::Failed(command, failure) => {
                 let then = match failure {
                     Failure::Panicked => {
-                        "This replica applies no later command. Go back to a release that can apply it, or give it up with `Replica::skip`"
+                        "This replica applies no later command. Go back to a release that can apply it, or give it up with `Recovery::skip`"
                     }
                     _ => "It is tried again every second",
                 };
@@ -357,7 +363,7 @@ impl HostedReplica {
                 observer::tell(observer::Event::ReplicasDiffer(&text));
             }
             Output::NoDonor(node) => error!(
-                "{name} gives node {node} no snapshot, because its state differs from another node's. If this copy is the right one, call `Replica::trust` here"
+                "{name} gives node {node} no snapshot, because its state differs from another node's. If this copy is the right one, call `Recovery::trust_local_state` here"
             ),
             Output::Unrelated(node) => {
                 warn!(
@@ -504,17 +510,21 @@ impl HostedReplica {
                 warn!("{} was forced to go on from command {commands}", self.name);
                 Ok((commands, shut_out))
             }
-            Outcome::Unavailable => Err(ApplyError::Unavailable(self.waiting_reason(core))),
-            Outcome::Unknown => Err(ApplyError::Unknown(self.waiting_reason(core))),
-            Outcome::Refused(refusal) => Err(ApplyError::Refused(Refusal::of_core(refusal))),
+            Outcome::Unavailable => Err(ClusterError::Unavailable(self.waiting_reason(core))),
+            Outcome::Unknown => Err(ClusterError::Unknown(self.waiting_reason(core))),
+            Outcome::Refused(refusal) => Err(ClusterError::Refused(refusal)),
         };
+        // A read is never refused, and has no effect that could be unknown.
+        let unavailable = ReadError::Unavailable(self.waiting_reason(core));
         // The caller may be gone.
         match (self.calls.remove(&call), result) {
-            (Some(Call::Force(reply)), result) => drop(reply.send(result)),
-            (Some(Call::Plain(reply)), result) => drop(reply.send(result.map(drop))),
-            (Some(Call::Queries(queries, _)), Err(error)) => {
+            (Some(Call::Operator(reply)), result) => drop(reply.send(result)),
+            (Some(Call::Barrier(reply)), result) => {
+                drop(reply.send(result.map(drop).map_err(|_| unavailable)))
+            }
+            (Some(Call::Queries(queries, _)), Err(_)) => {
                 for query in queries {
-                    query(Err(error.clone()));
+                    query(Err(unavailable.clone()));
                 }
             }
             (Some(Call::Queries(..)), Ok(_)) | (None, _) => {

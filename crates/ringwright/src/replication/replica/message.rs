@@ -7,25 +7,31 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use ringwright_node::unstable::coordination::ReplicaId;
+use ringwright_node::unstable::coordination::{self, ReplicaId};
 use ringwright_replica::{
     Applied, ArchivePart, Condition, Part, Record, SnapshotFile as Id, Status,
 };
 use tokio::sync::{mpsc, oneshot};
 
-use super::callers::{Caller, Reply};
-use super::error::ApplyError;
+use super::callers::Caller;
 use super::log::LogFile;
 use super::metrics::Meters;
 use super::snapshots::{Slot, Writer};
 use super::state::DynMachine;
 use crate::error::Ended;
+use crate::replication::{ClusterError, ReadError};
 
 /// Runs a caller's closure on the index of the state's last command and on the state, or tells the caller why there is none.
-pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ApplyError>) + Send>;
+pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ReadError>) + Send>;
 
 /// The result of forcing: the index of the last command that the new voters have, and the former voters that are shut out.
 pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
+
+/// Why an operator's call has failed.
+pub(crate) type OperatorError = ClusterError<coordination::Refusal>;
+
+/// Receives the result of forcing, or an empty result for a skip.
+pub(super) type OperatorReply = oneshot::Sender<Result<ForcedVoters, OperatorError>>;
 
 /// A backup that waits for its snapshot.
 pub(crate) struct BackupRequest {
@@ -46,15 +52,15 @@ pub(crate) enum Message {
     /// Runs a query on the state as it is.
     Peek(Query),
     /// Forces the replica to continue with these voters.
-    Force(BTreeSet<u32>, Reply<ForcedVoters>),
+    Force(BTreeSet<u32>, OperatorReply),
     /// Has the command with this index skipped.
-    Skip(u64, Reply<()>),
+    Skip(u64, OperatorReply),
     /// Declares that this node's state is right.
     Trust,
     /// Has the nodes compare their states now.
     Compare,
     /// Answers once the state has every command that was acknowledged before.
-    Barrier(Reply<()>),
+    Barrier(oneshot::Sender<Result<(), ReadError>>),
     /// Writes a backup.
     Backup(BackupRequest),
     /// Returns the replica's status.

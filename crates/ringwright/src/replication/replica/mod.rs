@@ -4,6 +4,7 @@
 //! Implement [`StateMachine`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`ReplicatedNode::replica`],
 //! which has an example.
 
+mod apply;
 mod backup;
 mod callers;
 mod changes;
@@ -17,6 +18,7 @@ mod log;
 mod message;
 pub(crate) mod metrics;
 mod open;
+mod recovery;
 mod remote;
 mod snapshots;
 mod state;
@@ -32,20 +34,22 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use ringwright_replica::Condition;
 pub(super) use ringwright_replica::{NotReady, RequestId, Status, UnavailabilityReason};
 use ringwright_runtime::{BoxFuture, host, observer, watch};
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
-use crate::replication::{OwnerGuard, ReplicatedNode};
+use crate::Ended;
+use crate::replication::ReplicatedNode;
+pub use apply::Apply;
 pub use changes::{Change, Changes};
-pub use error::{ApplyError, ChangesError, OpenError};
+pub use error::{ApplyError, ChangesError, OpenError, ReadError};
 pub(crate) use handle::{Handle, Parts, PreparedReplica, prepare};
 pub(crate) use hosted::HostedReplica;
 pub(crate) use message::Message;
 #[cfg(feature = "admin")]
 pub(crate) use open::log_path;
+pub use recovery::Recovery;
 pub(crate) use remote::{Remote, Replicas};
 use state::DynMachine;
 pub(crate) use state::RegistryState;
@@ -102,7 +106,7 @@ impl Settings {
                 None => return Err(OpenError::NoDirectory),
             };
             if self.node.replicas.is_running(&self.name) {
-                return Err(OpenError::Refused(crate::replication::Refusal::AlreadyOpen));
+                return Err(OpenError::AlreadyOpen);
             }
             let mut prepared = prepare(state, &self.name, directory, self.backup).await?;
             prepared.history_bytes = self.history_bytes;
@@ -253,6 +257,8 @@ impl<S: Machine> Replica<S> {
     }
 
     /// Applies a command on all replicas, exactly once, and returns its reply when it is committed.
+    /// Await the result, after adding a [guard](Apply::guard) or a [request id](Apply::request_id)
+    /// if the command needs them.
     ///
     /// If the future is dropped, the command is applied once or never, as after [`ApplyError::Unknown`]. Later commands aren't affected.
     ///
@@ -260,95 +266,20 @@ impl<S: Machine> Replica<S> {
     ///
     /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and [`ApplyError::Unknown`] if it may be. Both name
     /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already, and
-    /// [`ApplyError::Refused`] if the encoded command has more than 16 MiB.
+    /// [`ApplyError::TooLong`] if the encoded command has more than 16 MiB.
     /// For any error, [`ApplyError::effect`] tells whether the command was applied.
-    pub async fn apply(&self, command: S::Command) -> Result<S::Reply, ApplyError> {
-        self.issue(command, None).await
+    pub fn apply(&self, command: S::Command) -> Apply<'_, S> {
+        Apply::new(&self.0, command)
     }
 
-    /// Like [`Replica::apply`], for a command that only a leader or the owner of a shard may issue. The command carries the guard's fencing
-    /// token. However late it arrives, it is never applied after the next owner's node has read or changed this replica.
-    ///
-    /// If the future is dropped, the command is applied once or never.
+    /// Returns a new id for [`Apply::request_id`]. This costs as much as a [read](Replica::read). Cancel safe.
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Deposed`] if the guard is no longer valid. Otherwise as [`Replica::apply`].
-    pub async fn apply_as(
-        &self,
-        guard: &OwnerGuard,
-        command: S::Command,
-    ) -> Result<S::Reply, ApplyError> {
-        if !guard.is_valid() {
-            return Err(ApplyError::Deposed);
-        }
-        self.issue(command, Some(Condition::Fence(guard.fence())))
-            .await
-    }
-
-    /// Returns a new id for [`Replica::apply_once`]. This costs as much as a [read](Replica::read). Cancel safe.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Unavailable`] if no majority is available in time.
-    pub async fn request_id(&self) -> Result<RequestId, ApplyError> {
+    /// [`ReadError::Unavailable`] if no majority is available in time.
+    pub async fn request_id(&self) -> Result<RequestId, ReadError> {
         let (index, ()) = self.read_indexed(|_| ()).await?;
         Ok(RequestId::new(index, host::unique()))
-    }
-
-    /// Like [`Replica::apply`], but safe to repeat. Of all calls with the same id, on any node and across restarts, only the first applies
-    /// the command. The other calls return the first call's reply.
-    ///
-    /// The replica remembers each id for at least 30 s after its first use, and the 65,536 newest ids for any time. It keeps the newest
-    /// 16 MiB of their replies. Cancel safe, if the caller keeps the id.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::RequestExpired`] if the id is older than that, [`ApplyError::ReplyForgotten`] if only its reply is, and
-    /// [`ApplyError::RequestReused`] if the id was used for another command. Otherwise as [`Replica::apply`]. Note that
-    /// [`ApplyError::Unavailable`] only speaks of this call: an earlier call with the same id may have been applied.
-    pub async fn apply_once(
-        &self,
-        id: RequestId,
-        command: S::Command,
-    ) -> Result<S::Reply, ApplyError> {
-        // Unlike a hash of the encoded command, this digest doesn't depend on the order of a `HashMap`.
-        let digest = digest::of_value(&command).unwrap_or(0);
-        self.issue(command, Some(Condition::Once { id, digest }))
-            .await
-    }
-
-    /// Combines [`Replica::apply_as`] and [`Replica::apply_once`]: the command is applied at most once, and never after the next owner's
-    /// node has read or changed this replica. The next owner may repeat the call with its own guard and the same id, and then gets the
-    /// reply to the first command that was applied. Cancel safe, if the caller keeps the id.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Deposed`] if the guard is no longer valid. That error only speaks of this call, and doesn't use up the id. Otherwise
-    /// as [`Replica::apply_once`].
-    pub async fn apply_once_as(
-        &self,
-        guard: &OwnerGuard,
-        id: RequestId,
-        command: S::Command,
-    ) -> Result<S::Reply, ApplyError> {
-        if !guard.is_valid() {
-            return Err(ApplyError::Deposed);
-        }
-        let (fence, digest) = (guard.fence(), digest::of_value(&command).unwrap_or(0));
-        self.issue(command, Some(Condition::FencedOnce { fence, id, digest }))
-            .await
-    }
-
-    /// Encodes and commits a command, and decodes its reply.
-    async fn issue(
-        &self,
-        command: S::Command,
-        condition: Option<Condition>,
-    ) -> Result<S::Reply, ApplyError> {
-        let command = codec::encode(&command).ok_or(ApplyError::UnencodableCommand)?;
-        let reply = self.0.apply(command, condition).await?;
-        postcard::from_bytes(&reply).map_err(|_| ApplyError::UnencodableReply)
     }
 
     /// Reads the state linearizably: the closure runs once this node has applied every command that was acknowledged before the call, on
@@ -361,11 +292,11 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Unavailable`] if no majority is available in time.
+    /// [`ReadError::Unavailable`] if no majority is available in time.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
-    ) -> Result<T, ApplyError> {
+    ) -> Result<T, ReadError> {
         Ok(self.query(read, true).await?.1)
     }
 
@@ -374,11 +305,11 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Unavailable`] if no majority is available in time.
+    /// [`ReadError::Unavailable`] if no majority is available in time.
     pub async fn read_indexed<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
-    ) -> Result<(u64, T), ApplyError> {
+    ) -> Result<(u64, T), ReadError> {
         self.query(read, true).await
     }
 
@@ -399,37 +330,17 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Unavailable`] if the copy hasn't caught up since it was opened or replaced.
+    /// [`ReadError::Unavailable`] if the copy hasn't caught up since it was opened or replaced.
     pub async fn read_local<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
-    ) -> Result<T, ApplyError> {
+    ) -> Result<T, ReadError> {
         Ok(self.query(read, false).await?.1)
     }
 
-    /// Gives up the command with this index, at which `apply` has panicked, so that all replicas go on with the next command.
-    /// [`Status::stall`] has the index. Call this on one of the nodes that have panicked.
-    ///
-    /// **An earlier release of the program may have applied and acknowledged that command.** If so, go back to that release instead. A
-    /// stopped node that has applied the command loses its state when it returns, and keeps its files under other names.
-    ///
-    /// If the future is dropped, the command may still be skipped.
-    ///
-    /// # Errors
-    ///
-    /// [`ApplyError::Refused`] if this node hasn't panicked at that command, or knows of a running node that has applied it.
-    /// [`ApplyError::Unknown`] if no majority of the voters has panicked there in time. The request is then withdrawn, but may have
-    /// arrived.
-    pub async fn skip(&self, index: u64) -> Result<(), ApplyError> {
-        self.0.skip(index).await
-    }
-
-    /// Declares that this node's state is right, although it is [in doubt](Status::is_in_doubt).
-    /// The node then serves, gives snapshots and makes backups again, until it restarts or more
-    /// nodes share another state. Afterwards, replace the files of the nodes that differ, one node
-    /// at a time.
-    pub fn trust(&self) {
-        self.0.trust();
+    /// Returns the calls with which an operator repairs a replica that has stalled or diverged.
+    pub fn recovery(&self) -> Recovery<'_> {
+        Recovery(&self.0)
     }
 
     /// Writes the state to a file for [`ReplicaBuilder::restore`], without stopping commands. The backup has every command that was
@@ -449,8 +360,8 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Ended`], with the reason.
-    pub async fn status(&self) -> Result<Status, ApplyError> {
+    /// If the replica has ended.
+    pub async fn status(&self) -> Result<Status, Ended> {
         self.0.status().await
     }
 
@@ -458,8 +369,8 @@ impl<S: Machine> Replica<S> {
     /// on one page. Cancel safe.
     ///
     /// # Errors
-    /// [`ApplyError::Ended`], with the reason.
-    pub async fn metrics(&self) -> Result<String, ApplyError> {
+    /// If the replica has ended.
+    pub async fn metrics(&self) -> Result<String, Ended> {
         Ok(metrics::page(&[self.0.reading(self.status().await?)]))
     }
 
@@ -475,9 +386,9 @@ impl<S: Machine> Replica<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
         linearizable: bool,
-    ) -> Result<(u64, T), ApplyError> {
+    ) -> Result<(u64, T), ReadError> {
         let (reply, answer) = oneshot::channel();
-        let query = move |state: Result<(u64, &dyn DynMachine), ApplyError>| {
+        let query = move |state: Result<(u64, &dyn DynMachine), ReadError>| {
             let result = state.map(|(index, state)| {
                 observer::catch_panic(AssertUnwindSafe(|| (index, read(state.as_type()))))
             });
@@ -485,9 +396,7 @@ impl<S: Machine> Replica<S> {
             let _ = reply.send(result);
         };
         self.0.query(Box::new(query), linearizable);
-        let result = answer
-            .await
-            .map_err(|_| ApplyError::Ended(self.0.why_ended()))??;
+        let result = answer.await.map_err(|_| self.0.why_ended())??;
         // A panic of the closure is passed on to its caller, so that it doesn't end the replica's task.
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }

@@ -10,11 +10,11 @@ use ringwright_replica::Status;
 use ringwright_runtime::BoxFuture;
 use tokio::sync::oneshot;
 
-use super::error::ApplyError;
-use super::message::{BackupRequest, ForcedVoters, Mailbox, Message, Query};
+use super::message::{BackupRequest, ForcedVoters, Mailbox, Message, OperatorError, Query};
 use super::metrics::Reading;
 use super::threads::Threads;
 use crate::error::Ended;
+use crate::replication::ReadError;
 
 /// What the program's replicas on one node share.
 #[derive(Default)]
@@ -66,7 +66,7 @@ pub(crate) struct Remote {
 
 impl Remote {
     /// Waits until a majority has confirmed the term, and this node's state has every command that was acknowledged before.
-    pub(crate) async fn barrier(&self) -> Result<(), ApplyError> {
+    pub(crate) async fn barrier(&self) -> Result<(), ReadError> {
         self.ask(Message::Barrier).await?
     }
 
@@ -102,12 +102,12 @@ impl Remote {
     pub(crate) fn force(
         &self,
         voters: BTreeSet<u32>,
-    ) -> BoxFuture<'_, Result<ForcedVoters, ApplyError>> {
+    ) -> BoxFuture<'_, Result<ForcedVoters, OperatorError>> {
         Box::pin(async move { self.ask(|reply| Message::Force(voters, reply)).await? })
     }
 
     /// Has the command with this index skipped.
-    pub(super) async fn skip(&self, index: u64) -> Result<(), ApplyError> {
+    pub(super) async fn skip(&self, index: u64) -> Result<(), OperatorError> {
         self.ask(|reply| Message::Skip(index, reply)).await??;
         tracing::warn!(
             "replica {} has skipped command {index}, as the program has asked",
@@ -131,7 +131,7 @@ impl Remote {
         })
     }
 
-    pub(crate) fn status(&self) -> BoxFuture<'_, Result<Status, ApplyError>> {
+    pub(crate) fn status(&self) -> BoxFuture<'_, Result<Status, Ended>> {
         Box::pin(self.ask(Message::Status))
     }
 
@@ -139,12 +139,10 @@ impl Remote {
     pub(super) async fn ask<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<T>) -> Message,
-    ) -> Result<T, ApplyError> {
+    ) -> Result<T, Ended> {
         let (reply, answer) = oneshot::channel();
         self.mailbox.send(request(reply));
-        answer
-            .await
-            .map_err(|_| ApplyError::Ended(self.why_ended()))
+        answer.await.map_err(|_| self.why_ended())
     }
 
     /// Returns why the replica has ended; `None` while it runs.

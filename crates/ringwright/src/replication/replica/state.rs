@@ -47,7 +47,7 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// the node nor the other replicas.
     ///
     /// **If it panics, the replica applies no further command** until the program is corrected, or an operator has the command
-    /// [skipped](super::Replica::skip). So return errors in the reply.
+    /// [skipped](super::Recovery::skip). So return errors in the reply.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
     /// Receives the *agreed time* just before each call of [`StateMachine::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
@@ -249,7 +249,7 @@ pub trait Storage: Send + 'static {
 
     /// Returns the reply that [`Storage::apply`] gave to the command with this index, if the store has kept it. Default: `None`.
     ///
-    /// Only [`Replica::apply_once`](super::Replica::apply_once) needs this. After a restart, the replica asks for the replies to the
+    /// Only [`Apply::request_id`](super::Apply::request_id) needs this. After a restart, the replica asks for the replies to the
     /// commands that the store has, but the replica's last snapshot doesn't. Without them, a retry of such a command fails with
     /// [`ReplyForgotten`](super::ApplyError::ReplyForgotten) on this node. Store each reply atomically with its command. Keeping the
     /// replies since the third latest [persisted](Checkpoint::persist) checkpoint is enough unless snapshots fail.
