@@ -75,10 +75,16 @@ impl StartError {
 impl Config {
     /// Describes a cluster for its node `me`. `peers` has the id (1 to 65535) and the address of every node, including `me`. Each node must
     /// send from its listed address. To change the list, add or remove one node at a time, and restart all nodes one after another.
-    pub fn new(me: u32, peers: impl IntoIterator<Item = (u32, SocketAddr)>) -> Self {
+    pub fn new(
+        me: impl Into<NodeId>,
+        peers: impl IntoIterator<Item = (impl Into<NodeId>, SocketAddr)>,
+    ) -> Self {
         Self {
-            me,
-            peers: peers.into_iter().collect(),
+            me: me.into().0,
+            peers: peers
+                .into_iter()
+                .map(|(id, address)| (id.into().0, address))
+                .collect(),
             secret: None,
             name: String::new(),
             quorum: None,

@@ -3,6 +3,8 @@
 use alloc::collections::BTreeSet;
 use alloc::string::String;
 
+use ringwright_totem::NodeId;
+
 /// News from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -23,7 +25,7 @@ pub enum Event {
 #[non_exhaustive]
 pub struct Members {
     /// The ids of the nodes, including this node; empty before the first ring.
-    pub present: BTreeSet<u32>,
+    pub present: BTreeSet<NodeId>,
     /// True if these nodes have [quorum](crate::Quorum).
     pub is_quorate: bool,
 }

@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use ringwright_totem::group as ring;
+use ringwright_totem::{NodeId, group as ring};
 
 /// A member of a process group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Process {
     /// The id of the member's node.
-    pub node: u32,
+    pub node: NodeId,
     /// The number that tells the member apart from other members on its node.
     pub pid: u32,
 }
@@ -43,7 +43,7 @@ pub enum Event {
 #[must_use]
 pub fn process(process: ring::Process) -> Process {
     Process {
-        node: process.node.0,
+        node: process.node,
         pid: process.pid,
     }
 }

@@ -141,7 +141,7 @@ pub enum Task {
     /// Switch a node's machine off, or reset it. Answer [`Outcome::Ok`] only once nothing runs there any more. A failure is retried.
     Fence {
         /// The node's id.
-        node: u32,
+        node: NodeId,
     },
 }
 

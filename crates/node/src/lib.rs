@@ -52,6 +52,6 @@ pub use io::{Input, InputError, Outcome, Output, Task, TaskId, Transmit};
 pub use node::Node;
 pub use quorum::Quorum;
 #[cfg(feature = "resources")]
-pub use resources::{Constraint, Explanation, INFINITY, Placement, Resource};
+pub use resources::{Constraint, Explanation, Placement, Resource, Score};
 #[doc(inline)]
 pub use ringwright_totem::{Instant, NodeId};

@@ -4,6 +4,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use core::fmt;
 
+use ringwright_totem::NodeId;
 use ringwright_totem::quorum::Options;
 
 /// The rule that decides which part of a split cluster has *quorum*, and so may run resources. Each node has one vote. Source: corosync's
@@ -74,8 +75,8 @@ impl Quorum {
     /// and `auto_tie_breaker_node`.
     ///
     /// In a cluster of two, nothing runs while `node` is away, even during its orderly restart.
-    pub fn tie_breaker(node: u32) -> Self {
-        Self::new(Rule::TieBreaker(node))
+    pub fn tie_breaker(node: impl Into<NodeId>) -> Self {
+        Self::new(Rule::TieBreaker(node.into().0))
     }
 
     /// Each of two nodes has quorum alone, but takes over no resource until it has fenced its peer. Source: `two_node`.

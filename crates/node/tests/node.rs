@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringwright_node::{
-    Config, Constraint, Event, INFINITY, Input, InputError, Instant, Node, Outcome, Output, Quorum,
-    Resource, Task, Transmit, group,
+    Config, Constraint, Event, Input, InputError, Instant, Node, Outcome, Output, Quorum, Resource,
+    Score, Task, Transmit, group,
 };
 
 /// The length of a step of the simulation, and the latency of a datagram.
@@ -325,7 +325,7 @@ fn an_invalid_declaration_is_refused_by_name() {
     let with = |constraint| {
         let config = three()
             .constraint(Constraint::order("ip", "worker"))
-            .constraint(Constraint::colocation("worker", "ip", INFINITY));
+            .constraint(Constraint::colocation("worker", "ip", Score::INFINITY));
         config.constraint(constraint)
     };
     for (config, start) in [
@@ -342,15 +342,15 @@ fn an_invalid_declaration_is_refused_by_name() {
             r#"constraint order("ip", "ip"): it names the same"#,
         ),
         (
-            with(Constraint::location("ip", 4, 1)),
+            with(Constraint::location("ip", 4, Score(1))),
             r#"constraint location("ip", 4, 1): node 4 isn't"#,
         ),
         (
-            with(Constraint::location("ip", 1, i32::MIN)),
+            with(Constraint::location("ip", 1, Score(i32::MIN))),
             r#"constraint location("ip", 1, -2147483648): a score"#,
         ),
         (
-            with(Constraint::colocation("worker", "ip", -INFINITY)),
+            with(Constraint::colocation("worker", "ip", -Score::INFINITY)),
             r#"constraint colocation("worker", "ip", -INFINITY): there already"#,
         ),
         (

@@ -25,7 +25,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     while let Some(option) = arguments.next() {
         let value = arguments.next().ok_or(USAGE)?;
         match option.as_str() {
-            "--me" => me = Some(value.parse()?),
+            "--me" => me = Some(value.parse::<u32>()?),
             "--peers" => peers = Some(value),
             "-c" => file = Some(value),
             _ => return Err(USAGE.into()),

@@ -36,7 +36,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     };
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;
     let key = ringwright::key_file(home.join(".ringwright-example-key"))?;
-    let node = Node::builder(me.parse()?)
+    let node = Node::builder(me.parse::<u32>()?)
         .replication()
         .peers((1..).zip(peers.split(',')));
     let node = node.key(key).start().await?;

@@ -1,6 +1,6 @@
 //! `failover ID KEY_FILE DIRECTORY FLOATING_ADDRESS PEER PEER [PEER...]`, as root on each host.
 
-use ringwright::resource::{Agent, Constraint, INFINITY, Resource, ResourceGuard, Result};
+use ringwright::resource::{Agent, Constraint, Resource, ResourceGuard, Result, Score};
 use ringwright::{Node, Quorum};
 use tokio::task::JoinHandle;
 
@@ -34,7 +34,7 @@ async fn main() -> Result {
     let [me, key, directory, address, peers @ ..] = &words[..] else {
         return Err("usage: failover ID KEY_FILE DIRECTORY FLOATING_ADDRESS PEER...".into());
     };
-    let node = Node::builder(me.parse()?)
+    let node = Node::builder(me.parse::<u32>()?)
         .peers((1..).zip(peers))
         .key(ringwright::key_file(key)?)
         .store(directory)
@@ -46,8 +46,8 @@ async fn main() -> Result {
         })
         .floating_address("ip", address)
         .resource(Resource::leased("worker"), Worker(None))
-        .constraint(Constraint::location("ip", 2, 100))
-        .constraint(Constraint::colocation("worker", "ip", INFINITY))
+        .constraint(Constraint::location("ip", 2, Score(100)))
+        .constraint(Constraint::colocation("worker", "ip", Score::INFINITY))
         .constraint(Constraint::order("ip", "worker"))
         .start()
         .await?;

@@ -23,7 +23,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     while let Some(option) = words.next() {
         arguments.insert(option, words.next().ok_or(USAGE)?);
     }
-    let me = arguments.get("--me").ok_or(USAGE)?.parse()?;
+    let me: u32 = arguments.get("--me").ok_or(USAGE)?.parse()?;
     let peers = arguments.get("--peers").ok_or(USAGE)?.split(',');
 
     let home = std::env::home_dir().ok_or("there is no home directory for the key")?;

@@ -175,9 +175,9 @@ impl Node {
     /// # Ok(())
     /// # }
     /// ```
-    pub fn builder(me: u32) -> Builder {
+    pub fn builder(me: impl Into<NodeId>) -> Builder {
         let settings = Settings {
-            me,
+            me: me.into().0,
             ..Settings::default()
         };
         Builder { settings, kind: () }
@@ -192,8 +192,14 @@ impl<K> Builder<K> {
     /// is resolved again whenever its node doesn't answer.
     ///
     /// `Builder::replication` describes what the list means with replication.
-    pub fn peers<A: Into<Address>>(mut self, nodes: impl IntoIterator<Item = (u32, A)>) -> Self {
-        self.settings.peers = nodes.into_iter().map(|(id, at)| (id, at.into())).collect();
+    pub fn peers<A: Into<Address>>(
+        mut self,
+        nodes: impl IntoIterator<Item = (impl Into<NodeId>, A)>,
+    ) -> Self {
+        self.settings.peers = nodes
+            .into_iter()
+            .map(|(id, at)| (id.into().0, at.into()))
+            .collect();
         self
     }
 

@@ -45,7 +45,8 @@ impl Conf {
     ///
     /// # Errors
     /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve, or `me` isn't listed.
-    pub async fn read(path: impl AsRef<Path>, me: u32) -> Result<Self, ConfError> {
+    pub async fn read(path: impl AsRef<Path>, me: impl Into<NodeId>) -> Result<Self, ConfError> {
+        let me = me.into().0;
         let name = path.as_ref().display().to_string();
         let bytes = std::fs::read(path).map_err(|error| ConfError(format!("{name}: {error}")))?;
         let mut config = from_conf::parse(&name, bytes)

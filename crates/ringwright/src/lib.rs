@@ -96,7 +96,7 @@ pub use builder::{BuildError, Builder};
 pub use error::Ended;
 pub use node::Node;
 #[doc(inline)]
-pub use ringwright_node::{Members, Quorum};
+pub use ringwright_node::{Members, NodeId, Quorum};
 #[doc(inline)]
 pub use ringwright_totem::ring::FailureDetection;
 pub use secret::key_file;

@@ -4,6 +4,7 @@
 use std::convert::Infallible;
 
 use ringwright_runtime::NodeHandle;
+use ringwright_totem::NodeId;
 use tokio::sync::mpsc;
 
 use crate::error::Ended;
@@ -46,8 +47,8 @@ impl Node {
 
     /// Returns the node's id.
     #[must_use]
-    pub fn me(&self) -> u32 {
-        self.runtime.me().0
+    pub fn me(&self) -> NodeId {
+        self.runtime.me()
     }
 
     /// Returns a channel that shows the present ring, and whether it has quorum. It closes when the

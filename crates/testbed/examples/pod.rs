@@ -9,7 +9,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     tracing_subscriber::fmt().with_ansi(false).init();
     let words: Vec<String> = std::env::args().collect();
     let peers = (1..).zip(words[3].split(','));
-    let mut builder = Node::builder(words[1].parse()?)
+    let mut builder = Node::builder(words[1].parse::<u32>()?)
         .replication()
         .key([7; 32])
         .store(&words[2])

@@ -29,7 +29,7 @@ async fn main() -> Result {
     let [me, key, directory, peers @ ..] = &words[..] else {
         return Err("usage: worker ID KEY_FILE DIRECTORY ADDRESS:PORT...".into());
     };
-    let node = Node::builder(me.parse()?)
+    let node = Node::builder(me.parse::<u32>()?)
         .peers((1..).zip(peers))
         .key(ringwright::key_file(key)?)
         .store(directory)

@@ -25,6 +25,21 @@ impl From<u32> for NodeId {
     }
 }
 
+impl From<NodeId> for u32 {
+    fn from(id: NodeId) -> Self {
+        id.0
+    }
+}
+
+/// Parses a decimal number.
+impl core::str::FromStr for NodeId {
+    type Err = core::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self)
+    }
+}
+
 /// A ring id: the representative (the lowest member) and a sequence number that grows by 4 with each ring.
 ///
 /// Printed as in corosync, `1.d`, with both parts in hexadecimal.

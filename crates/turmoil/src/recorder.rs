@@ -203,7 +203,7 @@ impl Recorder {
             E::Members(members) => {
                 self.work.had_quorum |= members.is_quorate;
                 let event = Event::Members(
-                    members.present.iter().copied().collect(),
+                    members.present.iter().map(|id| id.0).collect(),
                     members.is_quorate,
                 );
                 if self.members.insert(host.clone(), event.clone()).as_ref() != Some(&event) {

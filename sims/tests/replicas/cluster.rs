@@ -228,7 +228,7 @@ fn a_leader_outlasts_a_paused_peer_and_its_late_command_is_refused() {
     drop(new);
     let last = won(&mut lab, 1, first);
     let seen = lab.on(3, async move |_| leader.changed().await.unwrap().unwrap());
-    assert!(last.token() > token && (seen.node, seen.token) == (1, last.token()));
+    assert!(last.token() > token && (seen.node.0, seen.token) == (1, last.token()));
 }
 
 #[test]

@@ -104,7 +104,12 @@ fn a_session_sees_a_node_without_a_directory_leave_and_join() {
         while let Ok(Ok(Event::Membership { members, .. })) =
             timeout(Duration::from_secs(1), session.recv()).await
         {
-            memberships.push(members.iter().map(|member| member.node).collect::<Vec<_>>());
+            memberships.push(
+                members
+                    .iter()
+                    .map(|member| member.node.0)
+                    .collect::<Vec<_>>(),
+            );
         }
         memberships
     });

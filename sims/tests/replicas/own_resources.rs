@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ringwright::replication::{ApplyError, ClusterError, PeerRefusal, Replicated};
-use ringwright::resource::{Agent, Constraint, INFINITY, Resource, ResourceGuard, Result};
-use ringwright::{BuildError, Builder, Quorum};
+use ringwright::resource::{Agent, Constraint, Resource, ResourceGuard, Result, Score};
+use ringwright::{BuildError, Builder, NodeId, Quorum};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
 
@@ -133,8 +133,8 @@ impl World {
             "worker",
             Resource::leased,
         )
-        .constraint(Constraint::location("ip", 2, 100))
-        .constraint(Constraint::colocation("worker", "ip", INFINITY))
+        .constraint(Constraint::location("ip", 2, Score(100)))
+        .constraint(Constraint::colocation("worker", "ip", Score::INFINITY))
         .constraint(Constraint::order("ip", "worker"))
     }
 
@@ -204,7 +204,7 @@ fn resources_move_in_order_for_standby_and_leaving_and_say_why() {
     let placement = lab.on(3, async |node| node.watch_placement().borrow().clone());
     assert_eq!(
         (placement.node_of("worker"), placement.standby),
-        (Some(1), [2].into())
+        (Some(NodeId(1)), [NodeId(2)].into())
     );
     let text = why(&mut lab, 3, "ip");
     assert!(
@@ -264,7 +264,7 @@ fn an_upgrade_adds_a_resource_and_restarts_nothing() {
     let mut lab = world.settle(3, |me| world.node(me, 3));
     let upgraded = world
         .add(world.node(3, 3), 3, "mailer", Resource::leased)
-        .constraint(Constraint::location("mailer", 1, 100));
+        .constraint(Constraint::location("mailer", 1, Score(100)));
     lab.builders.borrow_mut().insert(3, upgraded);
     lab.reboot(3);
     lab.pass(Duration::from_secs(20));
@@ -286,8 +286,8 @@ fn an_unleased_resource_waits_for_fencing_and_a_leased_resource_does_not() {
         let node = world.add(world.node(me, 3), me, "db", Resource::unleased);
         world
             .with_fencing(node)
-            .constraint(Constraint::location("db", 2, 100))
-            .constraint(Constraint::location("db", 3, 50))
+            .constraint(Constraint::location("db", 2, Score(100)))
+            .constraint(Constraint::location("db", 3, Score(50)))
     });
     world.record().failing = vec!["fence 2"];
     lab.sim.crash(name(2));

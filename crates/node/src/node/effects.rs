@@ -115,7 +115,7 @@ impl Node {
 
     fn report_members(&mut self, present: &[NodeId], is_quorate: bool) {
         let members = Members {
-            present: present.iter().map(|id| id.0).collect(),
+            present: present.iter().copied().collect(),
             is_quorate,
         };
         if members != self.members {

@@ -10,13 +10,42 @@ use core::ops::RangeInclusive;
 use core::time::Duration;
 
 use ringwright_scheduler::cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
-use ringwright_scheduler::cib::{self, Cib, Colocation, Location, Operation, Order, Primitive};
+use ringwright_scheduler::cib::{
+    self, Cib, Colocation, INFINITY, Location, Operation, Order, Primitive,
+};
+use ringwright_totem::NodeId;
 
 use crate::quorum::Rule;
 use crate::stack::manager::{CIB_MAX, StoredCib, configuration_errors};
 
-/// The score of a mandatory constraint. `INFINITY` means "must", and `-INFINITY` means "must not", which wins over "must".
-pub const INFINITY: i32 = cib::INFINITY;
+/// How much a resource wants a node, from `-Score::INFINITY` to [`Score::INFINITY`]. A node with any
+/// other score doesn't start. Source: Pacemaker's scores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Score(pub i32);
+
+impl Score {
+    /// The score of a mandatory constraint, 1,000,000. It means "must". Its negative means "must
+    /// not", which wins over "must".
+    pub const INFINITY: Self = Self(INFINITY);
+}
+
+impl core::ops::Neg for Score {
+    type Output = Self;
+
+    fn neg(self) -> Self {
+        Self(self.0.saturating_neg())
+    }
+}
+
+/// Shows a number, `INFINITY` or `-INFINITY`.
+impl fmt::Display for Score {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.saturating_abs() {
+            INFINITY => f.write_str(&cib::score::text(self.0)),
+            _ => self.0.fmt(f),
+        }
+    }
+}
 
 /// The cluster option, and its value, that mark a configuration as declared by a program, and not written by an operator.
 pub(super) const MARK: (&str, &str) = ("cluster-infrastructure", "ringwright-embedded");
@@ -94,10 +123,10 @@ impl Resource {
         self
     }
 
-    /// Sets the score that the resource's present node gets, from 0 to [`INFINITY`]. If it exceeds a [preference](Constraint::location),
+    /// Sets the score that the resource's present node gets, from 0 to [`Score::INFINITY`]. If it exceeds a [preference](Constraint::location),
     /// the resource doesn't move back when the preferred node returns. Default: 1. Source: `resource-stickiness`.
-    pub fn stickiness(mut self, score: i32) -> Self {
-        self.stickiness = score;
+    pub fn stickiness(mut self, score: Score) -> Self {
+        self.stickiness = score.0;
         self
     }
 
@@ -182,7 +211,7 @@ pub fn floating_address(name: &str, address: &str) -> Resource {
 /// A rule for where resources run, or in which order they start. Source: Pacemaker's constraints.
 ///
 /// A resource runs on the node with the highest sum of scores, and never on a node with a negative sum. Among equal nodes, the node with
-/// the fewest resources wins. Scores range from `-INFINITY` to [`INFINITY`].
+/// the fewest resources wins. Scores range from `-INFINITY` to [`Score::INFINITY`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Constraint(Kind);
@@ -201,14 +230,14 @@ enum Kind {
 impl Constraint {
     /// Adds `score` to a resource's score on a node. With a positive score, even `INFINITY`, the resource prefers that node, but runs
     /// elsewhere while that node is away. With `-INFINITY`, it never runs there.
-    pub fn location(resource: &str, node: u32, score: i32) -> Self {
-        Self(Kind::Location(resource.into(), node, score))
+    pub fn location(resource: &str, node: impl Into<NodeId>, score: Score) -> Self {
+        Self(Kind::Location(resource.into(), node.into().0, score.0))
     }
 
     /// Adds `score` to a resource's score on the node that `with` is placed on. With `INFINITY`, `resource` runs only there, and with
     /// `-INFINITY` never there. The preferences and failures of `resource` also count for `with`. This implies no order.
-    pub fn colocation(resource: &str, with: &str, score: i32) -> Self {
-        Self(Kind::Colocation(resource.into(), with.into(), score))
+    pub fn colocation(resource: &str, with: &str, score: Score) -> Self {
+        Self(Kind::Colocation(resource.into(), with.into(), score.0))
     }
 
     /// Starts `then` only after `first` has started, on any node, and stops them in the opposite order. If `first` restarts, so does
@@ -304,16 +333,12 @@ impl Constraint {
 /// Shows the constraint as the call that makes it, such as `order("ip", "worker")`.
 impl fmt::Display for Constraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let shown = |score: &i32| match score.saturating_abs() {
-            INFINITY => cib::score::text(*score),
-            _ => score.to_string(),
-        };
         match &self.0 {
             Kind::Location(resource, node, score) => {
-                write!(f, "location({resource:?}, {node}, {})", shown(score))
+                write!(f, "location({resource:?}, {node}, {})", Score(*score))
             }
             Kind::Colocation(resource, with, score) => {
-                write!(f, "colocation({resource:?}, {with:?}, {})", shown(score))
+                write!(f, "colocation({resource:?}, {with:?}, {})", Score(*score))
             }
             Kind::Order(first, then) => write!(f, "order({first:?}, {then:?})"),
         }

@@ -8,6 +8,6 @@ mod local;
 mod placement;
 mod supervisor;
 
-pub use declaration::{Constraint, Declaration, INFINITY, Resource, floating_address};
+pub use declaration::{Constraint, Declaration, Resource, Score, floating_address};
 pub use placement::{Explanation, Placement, explain};
 pub use supervisor::Supervisor;

@@ -39,9 +39,9 @@ pub(super) fn differing_rules(manager: &Manager) -> BTreeMap<NodeId, &String> {
 #[non_exhaustive]
 pub struct Placement {
     /// Each resource's name, with the id of its node; `None` if it runs on no node of the present ring.
-    pub resources: BTreeMap<String, Option<u32>>,
+    pub resources: BTreeMap<String, Option<NodeId>>,
     /// The present nodes that are on standby, and have stopped all their resources.
-    pub standby: BTreeSet<u32>,
+    pub standby: BTreeSet<NodeId>,
 }
 
 impl Placement {
@@ -63,7 +63,7 @@ impl Placement {
                     .get(name)
                     .is_some_and(|it| it.digest_if_running().is_some())
             };
-            members().find(|(_, node)| runs(node)).map(|(id, _)| id.0)
+            members().find(|(_, node)| runs(node)).map(|(id, _)| *id)
         };
         let is_drained = |(id, node): &(&NodeId, &NodeStatus)| {
             let is_busy = manager
@@ -84,13 +84,13 @@ impl Placement {
             .filter(|name| *name != FENCE_DEVICE);
         Self {
             resources: names.map(|name| (name.into(), node_of(name))).collect(),
-            standby: members().filter(is_drained).map(|(id, _)| id.0).collect(),
+            standby: members().filter(is_drained).map(|(id, _)| *id).collect(),
         }
     }
 
     /// Returns the id of the node on which a resource runs; `None` if it runs on no node of the present ring, or is unknown.
     #[must_use]
-    pub fn node_of(&self, resource: &str) -> Option<u32> {
+    pub fn node_of(&self, resource: &str) -> Option<NodeId> {
         *self.resources.get(resource)?
     }
 }
@@ -109,7 +109,7 @@ pub struct Explanation {
     /// for the network.
     pub summary: String,
     /// For each node's id, what speaks for and against that node: its state, the resource's last failure there, and scores.
-    pub nodes: BTreeMap<u32, Vec<String>>,
+    pub nodes: BTreeMap<NodeId, Vec<String>>,
 }
 
 impl fmt::Display for Explanation {
@@ -149,7 +149,7 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
             .filter(|(node, _)| node == id)
             .map(|(_, why)| format!("not fenced: {why}"));
         (
-            id.0,
+            *id,
             state_of(status, resource)
                 .chain(
                     rules
@@ -168,7 +168,7 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
 }
 
 /// Says where a resource runs, which is on `node`, and what its next step among the scheduler's `changes` waits for.
-fn summary(manager: &Manager, resource: &str, node: Option<u32>, changes: &[Change]) -> String {
+fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[Change]) -> String {
     let change = changes.iter().find(|it| &*it.resource == resource);
     let fenced = changes
         .iter()

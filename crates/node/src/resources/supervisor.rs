@@ -196,7 +196,9 @@ impl Supervisor {
                 Outcome::Failed("the program hasn't finished its last attempt".into())
             }
             Some(node) => {
-                let id = self.effects.run(Task::Fence { node }, request.timeout);
+                let id = self
+                    .effects
+                    .run(Task::Fence { node: NodeId(node) }, request.timeout);
                 self.fencings.insert(node, (id, attempt));
                 return;
             }
@@ -360,7 +362,7 @@ impl Supervisor {
                 Some(local) => local.has_lost_lease(),
                 None => manager.leases().all(|(held, _)| held != name),
             };
-            node.take_if(|node| *node == self.me.0 && has_ended);
+            node.take_if(|node| *node == self.me && has_ended);
         }
         if placement != self.placement {
             self.placement = placement.clone();

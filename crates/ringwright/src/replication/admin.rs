@@ -133,7 +133,7 @@ async fn serve_client(mut client: Client, node: Weak<ReplicatedNode>) -> io::Res
     if !matches!(request, Request::Overview | Request::Metrics) {
         info!("an operator asks for {request:?}");
     }
-    let me = node.me();
+    let me = node.me().0;
     match request {
         Request::Overview => return client.answer(&Answer::Ok(overview(&node).await)).await,
         Request::Metrics => return client.answer(&Answer::Ok(node.metrics().await)).await,
@@ -188,7 +188,7 @@ async fn report(client: &mut Client, step: Step) {
 /// Drains the node. Fails if the other healthy voters of some replica are no majority.
 async fn drain(node: &ReplicatedNode) -> Step {
     node.drain().await.map_err(text)?;
-    let me = node.me();
+    let me = node.me().0;
     let confirmed = node.confirm_majority_without(me, false).await;
     confirmed.map_err(|why| format!("node {me} is drained, but don't stop it: {why}"))?;
     Ok(format!(
@@ -350,13 +350,13 @@ async fn recover(client: &mut Client, node: &ReplicatedNode, nodes: BTreeSet<u32
 
 async fn overview(node: &ReplicatedNode) -> Overview {
     let mut overview = Overview {
-        node: node.me(),
+        node: node.me().0,
         not_ready: node.readiness().await.err().map(text),
         undeclared: undeclared_replicas(node).await,
         ..Overview::default()
     };
     let view = node.view().await.unwrap_or_default();
-    overview.needed_disks = needed_disks(&view, node.me(), &view.members);
+    overview.needed_disks = needed_disks(&view, node.me().0, &view.members);
     let recovery = node.replicas_to_recover(view.members.clone()).await;
     overview.not_recoverable = recovery.err().map(text);
     for id in view
@@ -401,7 +401,7 @@ async fn overview(node: &ReplicatedNode) -> Overview {
     }
     for replica in node.all_replicas() {
         let described = match replica.status().await {
-            Ok(status) => describe(node.me(), &status),
+            Ok(status) => describe(node.me().0, &status),
             Err(why) => Replica {
                 not_ready: Some(why.to_string()),
                 ..Replica::default()

@@ -77,7 +77,7 @@ impl ReplicatedNode {
             .or(silence)
             .map_or(Ok(()), |why| Err(ReadinessError::Cluster(why)))?;
         let view = self.view().await.map_err(ReadinessError::Ended)?;
-        if let Some(name) = view.replica_needing_earlier_disk(self.me()) {
+        if let Some(name) = view.replica_needing_earlier_disk(self.me().0) {
             return Err(ReadinessError::NeedsEarlierDisk(name.into()));
         }
         for replica in self.replicas.all() {
@@ -140,7 +140,7 @@ impl ReplicatedNode {
     pub async fn drain(&self) -> Result<(), Ended> {
         self.coordinate(ClusterInput::Drain(true).into());
         self.flush().await;
-        let me = self.me();
+        let me = self.me().0;
         let is_done = move |view: &View| {
             !view.is_drained || view.registry.owned().all(|(.., owner)| owner.node != me)
         };

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ringwright_runtime::BoxFuture;
+use ringwright_totem::NodeId;
 use tokio::sync::Mutex;
 
 use super::guard::ResourceGuard;
@@ -74,4 +75,4 @@ impl<A: Agent> DynAgent for A {
 pub(super) type SharedAgent = Arc<Mutex<dyn DynAgent>>;
 
 /// The function of [`Builder::fencing`](crate::Builder::fencing).
-pub(super) type FenceCallback = Arc<dyn Fn(u32) -> BoxFuture<'static, Result> + Send + Sync>;
+pub(super) type FenceCallback = Arc<dyn Fn(NodeId) -> BoxFuture<'static, Result> + Send + Sync>;

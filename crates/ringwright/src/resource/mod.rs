@@ -43,9 +43,9 @@ use ringwright_map::VecMap;
 use ringwright_node::unstable::manager::Settings;
 use ringwright_node::unstable::{Declaration, Supervisor, explain};
 #[doc(inline)]
-pub use ringwright_node::{Constraint, Explanation, INFINITY, Placement, Resource};
+pub use ringwright_node::{Constraint, Explanation, Placement, Resource, Score};
 use ringwright_runtime::{Launch, StartError, Store, host, watch};
-use ringwright_totem::Config;
+use ringwright_totem::{Config, NodeId};
 use tokio::sync::{Mutex, mpsc, oneshot};
 
 use crate::address::ParsedAddress;
@@ -101,7 +101,7 @@ impl Declared {
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
-        let runner = Runner::new(me, self.agents.clone(), self.fence.clone());
+        let runner = Runner::new(NodeId(me), self.agents.clone(), self.fence.clone());
         Ok(Some(Prepared {
             supervisor,
             runner,
@@ -203,7 +203,7 @@ impl<K> Builder<K> {
     /// appeared 20 s after the others have gained quorum, and a node that can't stop an [unleased](Resource::unleased) resource.
     pub fn fencing<F: Future<Output = Result> + Send + 'static>(
         mut self,
-        fence: impl Fn(u32) -> F + Send + Sync + 'static,
+        fence: impl Fn(NodeId) -> F + Send + Sync + 'static,
     ) -> Self {
         self.settings.resources.fence = Some(Arc::new(move |node| Box::pin(fence(node))));
         self.settings.resources.declaration.can_fence = true;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Task, TaskId};
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::{BoxFuture, Program, host, observer};
+use ringwright_totem::NodeId;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};
@@ -33,7 +34,7 @@ type Order = (TaskId, Call, Duration);
 /// The event loop's state for the program's resources.
 pub(super) struct Runner {
     /// This node's id.
-    me: u32,
+    me: NodeId,
     /// The queue to each agent's task, by the resource's name. It never has more than one order.
     agents: BTreeMap<String, mpsc::UnboundedSender<Order>>,
     /// The program's function for fencing.
@@ -57,7 +58,7 @@ pub(super) struct Runner {
 impl Runner {
     /// Starts a task for each agent on the current runtime.
     pub(super) fn new(
-        me: u32,
+        me: NodeId,
         agents: BTreeMap<String, SharedAgent>,
         fence: Option<FenceCallback>,
     ) -> Self {
@@ -162,7 +163,7 @@ impl Runner {
         self.on_message(clock, Message::Done(id, outcome), node);
     }
 
-    fn fence(&self, id: TaskId, node: u32, limit: Duration) {
+    fn fence(&self, id: TaskId, node: NodeId, limit: Duration) {
         let (fence, sender) = (
             self.fence.clone().expect("the declaration has fencing"),
             self.sender.clone(),

@@ -173,7 +173,7 @@ impl LoopbackCluster {
             ),
         )
         .unwrap();
-        Conf::read(path, me.into())
+        Conf::read(path, u32::from(me))
             .await
             .unwrap()
             .store(directory.join(me.to_string()))

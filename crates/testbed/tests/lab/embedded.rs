@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use ringwright::Node;
-use ringwright::resource::Constraint;
+use ringwright::resource::{Constraint, Score};
 use ringwright_testbed::{Lab, QUORUM_PLAIN, address, program};
 use ringwright_turmoil::Search;
 
@@ -166,7 +166,7 @@ fn a_simulation_places_an_address_without_the_kernel() {
                         .peers((1..=3).map(|id| (id, format!("n{id}:7400"))))
                         .key([7; 32])
                         .floating_address("ip", "203.0.113.7/24")
-                        .constraint(Constraint::location("ip", 2, 100))
+                        .constraint(Constraint::location("ip", 2, Score(100)))
                         .start()
                         .await?;
                     let mut placement = node.watch_placement();
@@ -178,7 +178,7 @@ fn a_simulation_places_an_address_without_the_kernel() {
             });
         }
         trial.run(&mut sim)?;
-        assert_eq!(holder.get(), Some(2));
+        assert_eq!(holder.get(), Some(ringwright::NodeId(2)));
         Ok(())
     });
 }

@@ -29,7 +29,7 @@ impl Member {
     /// Returns the header of this member's response at a revision.
     pub fn header(&self, revision: i64) -> Option<PbResponseHeader> {
         Some(PbResponseHeader {
-            member_id: self.node.me().into(),
+            member_id: self.node.me().0.into(),
             revision,
             ..Default::default()
         })
@@ -198,7 +198,7 @@ impl Member {
             header: self.header(0),
             alarms: raised
                 .map(|(kind, _)| PbAlarmMember {
-                    member_id: self.node.me().into(),
+                    member_id: self.node.me().0.into(),
                     alarm: kind.into(),
                 })
                 .collect(),

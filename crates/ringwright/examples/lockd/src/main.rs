@@ -79,7 +79,7 @@ async fn metrics(State(app): App) -> Answer {
 
 async fn members(State(app): App) -> Answer {
     let members = app.node.watch_peers().borrow().clone();
-    let leader = app.node.watch_leader("reporter").await.map_err(failed)?.now().map(|it| it.node);
+    let leader = app.node.watch_leader("reporter").await.map_err(failed)?.now().map(|it| it.node.0);
     let line = |(id, http): (&u32, &Vec<u8>)| {
         let role = if leader == Some(*id) {
             "leader"

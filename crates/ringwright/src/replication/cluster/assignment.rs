@@ -8,11 +8,11 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_replica::cluster::{ITEMS_MAX, Owner};
+use ringwright_replica::cluster::ITEMS_MAX;
 use serde::Serialize;
 
 use super::candidacy::CandidacyHandle;
-use super::guard::OwnerGuard;
+use super::guard::{Owner, OwnerGuard};
 use super::leadership::registry_name;
 use super::publisher::PublishedChannels;
 use crate::Ended;
@@ -201,6 +201,7 @@ impl<T: Clone> Shards<T> {
             .borrow()
             .as_ref()?
             .owner(&self.candidacy.group, &key)
+            .map(Owner::of_registry)
     }
 
     /// Ends the candidacy, and gives up all of this node's items at once, so stop their work first. The other nodes take the items.

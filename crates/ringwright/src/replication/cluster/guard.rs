@@ -8,6 +8,7 @@ use ringwright_map::VecMap;
 use ringwright_replica::Fence;
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::{observer, watch};
+use ringwright_totem::NodeId;
 use tokio::time::sleep_until;
 
 use super::candidacy::CandidacyHandle;
@@ -143,5 +144,24 @@ impl OwnerGuard {
     /// Returns the fence that a replica checks for commands sent with this guard.
     pub(crate) fn fence(&self) -> Fence {
         self.ownership.fence.clone()
+    }
+}
+
+/// The leader of a leadership, or the owner of a shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Owner {
+    /// The owner's node.
+    pub node: NodeId,
+    /// The [fencing token](OwnerGuard::token) of its ownership.
+    pub token: u64,
+}
+
+impl Owner {
+    pub(super) fn of_registry(owner: ringwright_replica::cluster::Owner) -> Self {
+        Self {
+            node: NodeId(owner.node),
+            token: owner.token,
+        }
     }
 }

@@ -5,11 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringwright_replica::cluster::{Command, Owner, Registry};
+use ringwright_replica::cluster::{Command, Registry};
 use ringwright_runtime::watch;
+use ringwright_totem::NodeId;
 
 use super::candidacy::CandidacyHandle;
-use super::guard::{OwnerGuard, Ownership};
+use super::guard::{Owner, OwnerGuard, Ownership};
 use crate::Ended;
 use crate::replication::{
     CampaignError, ClusterError, HandOverRefusal, InvalidName, ReplicatedNode,
@@ -98,9 +99,12 @@ impl Candidacy {
     /// # Errors
     ///
     /// [`HandOverRefusal::NotLeader`], [`HandOverRefusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
-    pub async fn hand_over(&self, to: u32) -> Result<(), ClusterError<HandOverRefusal>> {
+    pub async fn hand_over(
+        &self,
+        to: impl Into<NodeId>,
+    ) -> Result<(), ClusterError<HandOverRefusal>> {
         let ownership = self.ownership().ok_or(HandOverRefusal::NotLeader)?;
-        let token = ownership.fence.token;
+        let (token, to) = (ownership.fence.token, to.into().0);
         let result = self
             .candidacy
             .node
@@ -142,7 +146,11 @@ impl Leader {
     /// quorate. Use it to redirect clients to the leader. Only a [`OwnerGuard`] gives the right to act as the leader.
     #[must_use]
     pub fn now(&self) -> Option<Owner> {
-        self.registry.borrow().as_ref()?.owner(&self.group, &[])
+        self.registry
+            .borrow()
+            .as_ref()?
+            .owner(&self.group, &[])
+            .map(Owner::of_registry)
     }
 
     /// Waits until [`Leader::now`] differs from what this method returned last time, and returns the new value. The first call waits until

@@ -34,13 +34,12 @@ use crate::{Ended, Node};
 use candidacy::{Candidacies, CandidacyHandle};
 
 pub use assignment::{Shards, ShardsBuilder};
-pub use guard::OwnerGuard;
+pub use guard::{Owner, OwnerGuard};
 pub use leadership::{Candidacy, Leader};
 pub(crate) use publisher::{PublishedChannels, Publisher};
 pub use recovery::Recovered;
 #[cfg(feature = "admin")]
 pub(crate) use recovery::needed_disks;
-pub use ringwright_replica::cluster::Owner;
 pub use view::Peers;
 
 /// The maximum length of a node's own data, in bytes.

@@ -128,9 +128,10 @@ impl ReplicatedNode {
     /// the replicas haven't applied it after a minute.
     pub async fn add_peer(
         &self,
-        id: u32,
+        id: impl Into<NodeId>,
         address: impl Into<Address>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
+        let id = id.into().0;
         let place = address
             .into()
             .of_peer(id)
@@ -182,7 +183,11 @@ impl ReplicatedNode {
     /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica. [`PeerRefusal::OnlyCopy`] if
     /// a replica that this node hasn't declared needs the peer's disk. Otherwise as
     /// [`ReplicatedNode::add_peer`].
-    pub async fn remove_peer(&self, id: u32) -> Result<(), ClusterError<PeerRefusal>> {
+    pub async fn remove_peer(
+        &self,
+        id: impl Into<NodeId>,
+    ) -> Result<(), ClusterError<PeerRefusal>> {
+        let id = id.into().0;
         self.change_peers(PeerChange::Remove(id)).await?;
         self.await_change(id, false, |members, view| {
             members.has_majority
@@ -280,10 +285,12 @@ impl ReplicatedNode {
     /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. The new peer stays if the old peer can't be removed.
     pub async fn replace_peer(
         &self,
-        old: u32,
-        new: u32,
+        old: impl Into<NodeId>,
+        new: impl Into<NodeId>,
         address: impl Into<Address>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
+        let old = old.into().0;
+        let new = new.into().0;
         self.add_peer(new, address).await?;
         if old == new {
             return Ok(());

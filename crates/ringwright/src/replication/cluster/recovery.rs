@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::unstable::coordination::{self, ClusterInput, View};
 use ringwright_replica::cluster::PeerChange;
+use ringwright_totem::NodeId;
 use tokio::time::timeout;
 
 use crate::Ended;
@@ -51,9 +52,12 @@ impl ReplicatedNode {
     /// complete after 5 s.
     pub async fn recover(
         &self,
-        nodes: impl IntoIterator<Item = u32>,
+        nodes: impl IntoIterator<Item = impl Into<NodeId>>,
     ) -> Result<Recovered, ClusterError<RecoverRefusal>> {
-        let (cluster, nodes): (_, BTreeSet<u32>) = (&self.cluster, nodes.into_iter().collect());
+        let (cluster, nodes): (_, BTreeSet<u32>) = (
+            &self.cluster,
+            nodes.into_iter().map(|id| id.into().0).collect(),
+        );
         self.probe_majorities(&nodes).await?;
         let names = self.replicas_to_recover(nodes.clone()).await?;
         let mut recovered = Recovered::default();
@@ -134,7 +138,7 @@ impl ReplicatedNode {
         present: &BTreeSet<u32>,
     ) -> Result<BTreeSet<u32>, ClusterError<RecoverRefusal>> {
         let view = self.view().await?;
-        let (me, lost) = (self.me(), needed_disks(&view, self.me(), present));
+        let (me, lost) = (self.me().0, needed_disks(&view, self.me().0, present));
         if lost.contains(&me) {
             self.coordinate(ClusterInput::GiveUpEarlierDisk.into());
             let mut view = self.published.view.clone();
