@@ -84,8 +84,9 @@ fn run(mut node: Node, socket: &UdpSocket, state: &Path) -> Result<(), Box<dyn E
                     let outcome = carry_out(&task, &mut worker.lock().unwrap());
                     node.handle_input(now(), Input::Done { id, outcome })?;
                 }
-                Output::Event(Event::Log(line)) => eprintln!("{line}"),
-                Output::Event(event) => println!("{event:?}"),
+                Output::Event(Event::Diagnostic(line)) => eprintln!("{line}"),
+                Output::Event(Event::Group(event)) => println!("{event:?}"),
+                Output::Event(event) => println!("{event}"),
                 Output::Left => return Ok(()),
                 Output::Ping(_) | Output::Drain | Output::Unstable(_) => {}
             }

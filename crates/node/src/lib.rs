@@ -47,11 +47,13 @@ mod stored;
 pub mod unstable;
 
 pub use config::{Config, StartError};
-pub use event::{Event, Members};
+#[cfg(feature = "resources")]
+pub use event::Placement;
+pub use event::{Diagnostic, DiagnosticKind, Event, LeaveReason, Members, Ring};
 pub use io::{Input, InputError, Outcome, Output, Task, TaskId, Transmit};
 pub use node::Node;
 pub use quorum::Quorum;
 #[cfg(feature = "resources")]
-pub use resources::{Constraint, Explanation, Placement, Resource, Score};
+pub use resources::{Constraint, Explanation, Resource, Score};
 #[doc(inline)]
-pub use ringwright_totem::{Instant, NodeId};
+pub use ringwright_totem::{Instant, NodeId, RingId};

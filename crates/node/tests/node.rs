@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringwright_node::{
-    Config, Constraint, Event, Input, InputError, Instant, Node, Outcome, Output, Quorum, Resource,
-    Score, Task, Transmit, group,
+    Config, Constraint, Event, Input, InputError, Instant, LeaveReason, Node, NodeId, Outcome,
+    Output, Quorum, Resource, Ring, Score, Task, Transmit, group,
 };
 
 /// The length of a step of the simulation, and the latency of a datagram.
@@ -36,6 +36,8 @@ struct Process {
     messages: Vec<usize>,
     /// The number of members in each membership of the group so far.
     group_sizes: Vec<usize>,
+    /// The rings so far.
+    rings: Vec<Ring>,
 }
 
 /// Processes, their disks and their network. Each step checks that at most one worker may act.
@@ -95,6 +97,7 @@ impl Cluster {
             writing: None,
             messages: Vec::new(),
             group_sizes: Vec::new(),
+            rings: Vec::new(),
         };
         self.processes.insert(me, process);
     }
@@ -193,7 +196,8 @@ impl Cluster {
                 Output::Event(Event::Group(group::Event::Message { payload, .. })) => {
                     process.messages.push(payload.len());
                 }
-                Output::Event(event) => println!("{:?} {me}: {event:?}", self.now),
+                Output::Event(Event::Ring(ring)) => process.rings.push(ring),
+                Output::Event(event) => println!("{:?} {me}: {event}", self.now),
                 Output::Drain => {}
                 Output::Ping(_) | Output::Unstable(_) => panic!("{output:?}"),
                 Output::Left => assert!(!self.processes.remove(&me).unwrap().is_started),
@@ -462,5 +466,27 @@ fn a_restarted_node_counts_its_own_list() {
         assert_eq!(cluster.holder().is_some(), is_quorate);
         cluster.cut.clear();
         cluster.pass(10);
+    }
+}
+
+#[test]
+fn each_ring_has_one_id_and_says_why_a_node_has_left() {
+    let faults: [(fn(&mut Cluster), _); 3] = [
+        (
+            |it| it.input(3, Input::Shutdown).unwrap(),
+            LeaveReason::Shutdown,
+        ),
+        (|it| it.start(3), LeaveReason::Restarted),
+        (|it| _ = it.cut.insert(3), LeaveReason::Silent),
+    ];
+    for (fault, reason) in faults {
+        let mut cluster = Cluster::of_three();
+        let before = [1, 2].map(|me| cluster.processes[&me].rings.len());
+        fault(&mut cluster);
+        cluster.pass(3);
+        let [one, two] = [1, 2].map(|me| &cluster.processes[&me].rings[before[me as usize - 1]]);
+        assert_eq!(one, two);
+        assert_eq!(one.left, [(NodeId(3), reason)].into());
+        assert!(one.id.seq > cluster.processes[&1].rings[before[0] - 1].id.seq);
     }
 }

@@ -76,6 +76,7 @@ mod builder;
 pub mod corosync;
 mod directory;
 mod error;
+mod events;
 pub mod group;
 mod node;
 #[cfg(feature = "replication")]
@@ -94,9 +95,12 @@ pub mod watch {
 pub use address::Address;
 pub use builder::{BuildError, Builder};
 pub use error::Ended;
+pub use events::{Events, EventsError};
 pub use node::Node;
 #[doc(inline)]
-pub use ringwright_node::{Members, NodeId, Quorum};
+pub use ringwright_node::{
+    Diagnostic, DiagnosticKind, Event, LeaveReason, Members, NodeId, Quorum, Ring, RingId,
+};
 #[doc(inline)]
 pub use ringwright_totem::ring::FailureDetection;
 pub use secret::key_file;

@@ -64,7 +64,7 @@ pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};
 pub use knet::{Knet, LinkSockets};
 pub use network::Network;
-pub use news::News;
+pub use news::{History, News};
 pub use optional::{CoordinationRunner, Program};
 pub use platform::Alarm;
 #[cfg(feature = "resources")]

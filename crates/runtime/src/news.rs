@@ -1,4 +1,7 @@
-//! Shows the node's promised events to its handles: the present members and placement.
+//! Shows the node's promised events to its handles: the present members and placement, and the
+//! latest events.
+
+use std::collections::VecDeque;
 
 #[cfg(feature = "resources")]
 use ringwright_node::Placement;
@@ -6,9 +9,23 @@ use ringwright_node::{Event, Members};
 
 use crate::{observer, watch};
 
+/// How many events are kept for their readers.
+const HISTORY_MAX: usize = 256;
+
+/// The latest events about rings, members and placement.
+#[derive(Debug, Default)]
+pub struct History {
+    /// The number of older events, which are forgotten.
+    pub forgotten: u64,
+    /// The events, oldest first.
+    pub events: VecDeque<Event>,
+}
+
 /// The handles' ends of the channels. They close when the node ends.
 #[derive(Clone, Debug)]
 pub struct News {
+    /// The latest events.
+    pub history: watch::Receiver<History>,
     /// The last [`Event::Members`].
     pub members: watch::Receiver<Members>,
     /// The last [`Event::Placement`].
@@ -19,6 +36,8 @@ pub struct News {
 /// The loop's ends of the channels.
 #[derive(Debug, Default)]
 pub(crate) struct Publisher {
+    /// See [`News::history`].
+    history: watch::Sender<History>,
     /// See [`News::members`].
     members: watch::Sender<Members>,
     /// See [`News::placement`].
@@ -29,6 +48,7 @@ pub(crate) struct Publisher {
 impl Publisher {
     pub(crate) fn subscribe(&self) -> News {
         News {
+            history: self.history.subscribe(),
             members: self.members.subscribe(),
             #[cfg(feature = "resources")]
             placement: self.placement.subscribe(),
@@ -48,8 +68,17 @@ impl Publisher {
             }
             #[cfg(feature = "resources")]
             Event::Placement(placement) => _ = self.placement.send_replace(placement.clone()),
-            _ => {}
+            Event::Ring(_) => {}
+            // Sessions get the events of their groups, and the log gets the diagnostics.
+            _ => return,
         }
+        self.history.send_modify(|history| {
+            if history.events.len() == HISTORY_MAX {
+                history.events.pop_front();
+                history.forgotten += 1;
+            }
+            history.events.push_back(event.clone());
+        });
     }
 }
 

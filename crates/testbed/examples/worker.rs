@@ -36,14 +36,13 @@ async fn main() -> Result {
         .resource(Resource::leased("worker"), Worker(false))
         .start()
         .await?;
-    let (mut members, runtime) = (node.watch_members(), tokio::runtime::Handle::current());
+    let (mut events, runtime) = (node.events(), tokio::runtime::Handle::current());
     std::thread::spawn(move || {
         for line in std::io::stdin().lines().map_while(std::io::Result::ok) {
             let _ = runtime.block_on(node.set_standby(line == "standby"));
         }
     });
     loop {
-        members.changed().await?;
-        println!("{:?}", *members.borrow());
+        println!("{}", events.recv().await?);
     }
 }

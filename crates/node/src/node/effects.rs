@@ -1,15 +1,16 @@
 //! What becomes of each effect of the stack: frames go to the links, writes to the storage, actions
 //! to the supervisor, and the rest to the caller.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::ToString;
 
 use ringwright_totem::group::Event as GroupEvent;
-use ringwright_totem::{self as totem, NodeId, Target};
+use ringwright_totem::{self as totem, NodeId, Target, ring};
 
 use super::Node;
 use crate::direct::Topic;
-use crate::event::{Event, Members};
+use crate::event::{DiagnosticKind, Event, Members};
 use crate::group;
 use crate::io::Output;
 use crate::knet::{self, DropReason};
@@ -92,15 +93,20 @@ impl Node {
 
     fn on_event(&mut self, event: &totem::Event) {
         match event {
-            totem::Event::Regular(ring) => self.ring.clone_from(&ring.members),
+            totem::Event::Ring(event) => self.departures.on_ring_event(event),
+            totem::Event::Transitional(ring) => self.departures.on_transitional(ring),
+            totem::Event::Regular(ring) => {
+                let ring = self.departures.on_regular(ring);
+                self.report(Event::Ring(ring));
+            }
             totem::Event::Quorum {
                 quorate, members, ..
-            } => self.report_members(members, *quorate),
+            } => self.report_members(members.iter().copied().collect(), *quorate),
             // Without votequorum, no event about quorum follows a new ring.
             totem::Event::Synchronised(_) if self.stack.config().quorum().is_none() => {
                 let has_no_provider = !self.stack.config().uses_registry_quorum();
                 self.report_members(
-                    &self.ring.clone(),
+                    self.departures.members.clone(),
                     has_no_provider || self.members.is_quorate,
                 );
             }
@@ -113,9 +119,9 @@ impl Node {
         }
     }
 
-    fn report_members(&mut self, present: &[NodeId], is_quorate: bool) {
+    fn report_members(&mut self, present: BTreeSet<NodeId>, is_quorate: bool) {
         let members = Members {
-            present: present.iter().copied().collect(),
+            present,
             is_quorate,
         };
         if members != self.members {
@@ -126,15 +132,16 @@ impl Node {
 
     /// Reports an effect that the caller doesn't take, if it is worth a line in a log.
     pub(super) fn log(&mut self, effect: &Effect) {
-        let line = match effect {
-            // These events are routine steps towards a new ring.
+        let (kind, text) = match effect {
+            // These events are routine steps towards a new ring, or have an event of their own.
             Effect::Ring(totem::Output::Event(
                 totem::Event::Transitional(_)
+                | totem::Event::Regular(_)
                 | totem::Event::Synchronised(_)
                 | totem::Event::Quorum { .. }
                 | totem::Event::ConfigVersion { .. },
             )) => return,
-            Effect::Ring(totem::Output::Event(event)) => event.to_string(),
+            Effect::Ring(totem::Output::Event(event)) => (kind_of(event), event.to_string()),
             // The two omitted reasons occur in healthy clusters, for example while a node starts.
             Effect::Link(knet::Event::Dropped {
                 reason,
@@ -142,23 +149,38 @@ impl Node {
                 count,
                 ..
             }) if !matches!(reason, DropReason::Early | DropReason::Misdirected) => {
-                format!(
+                let text = format!(
                     "{count} packets dropped, the last from {from}: {}",
                     reason.describe()
-                )
+                );
+                (DiagnosticKind::Dropped, text)
             }
             #[cfg(feature = "resources")]
             Effect::Resource(output)
                 if let crate::stack::manager::Output::Event(event) = &**output =>
             {
-                format!("resources: {event}")
+                (DiagnosticKind::Progress, format!("resources: {event}"))
             }
             _ => return,
         };
-        self.outputs.push_front(Output::Event(Event::Log(line)));
+        self.outputs
+            .push_front(Output::Event(Event::diagnostic(kind, text)));
     }
 
     fn report(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
+    }
+}
+
+fn kind_of(event: &totem::Event) -> DiagnosticKind {
+    match event {
+        totem::Event::Ring(ring::Event::Gather(_)) => DiagnosticKind::Gathering,
+        totem::Event::Ring(ring::Event::CannotJoin(node)) => DiagnosticKind::CannotJoin(*node),
+        totem::Event::Ring(ring::Event::Paused) => DiagnosticKind::Paused,
+        totem::Event::Ring(
+            ring::Event::Malformed(_) | ring::Event::Unlisted(_) | ring::Event::Implausible(_),
+        )
+        | totem::Event::Undeliverable { .. } => DiagnosticKind::Dropped,
+        _ => DiagnosticKind::Progress,
     }
 }

@@ -12,6 +12,7 @@
 //! before the ring gets the next, and can send the first datagrams of a burst while the rest isn't
 //! encrypted yet.
 
+mod departures;
 mod effects;
 mod start;
 #[cfg(feature = "resources")]
@@ -64,8 +65,8 @@ pub struct Node {
     shows_effects: bool,
     /// The requests that the stack has got since the caller last took them, if there is a journal.
     recorded: Option<Vec<(Instant, Request)>>,
-    /// The members of the last ring that was installed.
-    ring: Vec<ringwright_totem::NodeId>,
+    /// The members of the last ring, and why they may be missing from the next.
+    departures: departures::Departures,
     /// The members, as last reported.
     members: Members,
     /// The time of the last input.
@@ -255,6 +256,9 @@ impl Node {
 
     /// Passes a request to the stack. This is the only way in, so the journal misses nothing.
     fn request(&mut self, request: Request) -> Result<(), Rejected> {
+        if let Request::Ring(RingInput::LinkHint(hint)) = request {
+            self.departures.on_hint(hint);
+        }
         let Some(recorded) = &mut self.recorded else {
             return self.stack.handle(self.now, request);
         };

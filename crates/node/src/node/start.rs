@@ -7,6 +7,7 @@ use core::time::Duration;
 use ringwright_totem::{self as totem, ConfigError, GroupName, Instant, Stable};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::departures::Departures;
 use super::{Node, PID, TIME_MAX};
 use crate::config::{Config, StartError};
 use crate::event::Members;
@@ -90,7 +91,7 @@ impl Stack {
             has_pings: true,
             shows_effects: true,
             recorded: None,
-            ring: Vec::new(),
+            departures: Departures::default(),
             members: Members::default(),
             now: Instant::ZERO,
             has_timeout: false,

@@ -9,5 +9,5 @@ mod placement;
 mod supervisor;
 
 pub use declaration::{Constraint, Declaration, Resource, Score, floating_address};
-pub use placement::{Explanation, Placement, explain};
+pub use placement::{Explanation, explain};
 pub use supervisor::Supervisor;

@@ -1,6 +1,6 @@
 //! What a program sees of the resource manager: where resources run, and why.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -10,6 +10,7 @@ use ringwright_scheduler::{Cause, Change, Options, Reason, Verb, place};
 use ringwright_totem::NodeId;
 
 use super::declaration::FENCE_DEVICE;
+use crate::event::Placement;
 use crate::stack::manager::resource::ExitCode;
 use crate::stack::manager::{Manager, NodeStatus, Presence, Work};
 
@@ -32,16 +33,6 @@ pub(super) fn differing_rules(manager: &Manager) -> BTreeMap<NodeId, &String> {
         rules.clear();
     }
     rules
-}
-
-/// Where the resources run, as far as one node knows. The view may lag, so only a resource's lease says whether the resource may act.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Placement {
-    /// Each resource's name, with the id of its node; `None` if it runs on no node of the present ring.
-    pub resources: BTreeMap<String, Option<NodeId>>,
-    /// The present nodes that are on standby, and have stopped all their resources.
-    pub standby: BTreeSet<NodeId>,
 }
 
 impl Placement {
@@ -86,12 +77,6 @@ impl Placement {
             resources: names.map(|name| (name.into(), node_of(name))).collect(),
             standby: members().filter(is_drained).map(|(id, _)| *id).collect(),
         }
-    }
-
-    /// Returns the id of the node on which a resource runs; `None` if it runs on no node of the present ring, or is unknown.
-    #[must_use]
-    pub fn node_of(&self, resource: &str) -> Option<NodeId> {
-        *self.resources.get(resource)?
     }
 }
 

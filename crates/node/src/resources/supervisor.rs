@@ -11,7 +11,8 @@ use ringwright_totem::NodeId;
 
 use super::declaration::{Declaration, MARK};
 use super::local::{Effects, LocalResource, exit_status, undeclared};
-use super::placement::{Placement, QUORUM_RULE, STANDBY, differing_rules};
+use super::placement::{QUORUM_RULE, STANDBY, differing_rules};
+use crate::event::{DiagnosticKind, Placement};
 use crate::stack::manager::resource::{Action, AttemptId, Fencing, Operation};
 use crate::stack::manager::{self, Change, ChangeError, Manager, StoredCib};
 use crate::{Event, InputError, Outcome, Output, Quorum, Task, TaskId, quorum};
@@ -26,7 +27,7 @@ const SHOW_RULE: u64 = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Submits a program's declaration, and turns the manager's requests into the program's tasks and leases. Its outputs are
-/// [`Output::Run`], [`Output::Lease`], [`Event::Placement`], and [`Event::Log`] for errors.
+/// [`Output::Run`], [`Output::Lease`], [`Event::Placement`], and [`Event::Diagnostic`] for errors.
 #[derive(Debug)]
 pub struct Supervisor {
     /// This node's id.
@@ -222,9 +223,10 @@ impl Supervisor {
         self.undeclared = None;
         self.effects
             .outputs
-            .push_back(Output::Event(Event::Log(format!(
-                "this node's resources are not in force: {why}"
-            ))));
+            .push_back(Output::Event(Event::diagnostic(
+                DiagnosticKind::DeclarationRefused,
+                format!("this node's resources are not in force: {why}"),
+            )));
     }
 
     /// Handles the program's result of a task.
@@ -345,7 +347,10 @@ impl Supervisor {
             );
             self.effects
                 .outputs
-                .push_back(Output::Event(Event::Log(line)));
+                .push_back(Output::Event(Event::diagnostic(
+                    DiagnosticKind::QuorumDiffers(*node),
+                    line,
+                )));
         }
     }
 

@@ -209,7 +209,7 @@ impl Program for Runner {
             Output::Event(Event::Placement(placement)) => {
                 self.is_on_standby = placement.standby.contains(&self.me)
             }
-            Output::Event(Event::Log(line)) => error!("{line}"),
+            Output::Event(Event::Diagnostic(line)) => error!("{line}"),
             _ => {}
         }
     }

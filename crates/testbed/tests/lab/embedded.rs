@@ -88,7 +88,7 @@ fn two_tokio_nodes_and_a_loop_on_std_move_one_worker_among_all_three() {
         start(&lab, host, example(host), "secret", "");
     }
     for host in lab.hosts() {
-        until_printed(&lab, host, "present: {1, 2, 3}, is_quorate: true");
+        until_printed(&lab, host, "members 1 2 3, with quorum");
     }
     for holder in [3, 1, 2, 3] {
         order(holder, "online");
@@ -101,10 +101,18 @@ fn two_tokio_nodes_and_a_loop_on_std_move_one_worker_among_all_three() {
     order(1, "online");
     lab.stop(3, "KILL");
     until_on(1);
+    until_printed(&lab, 1, "node 3 has lost its process");
     start(&lab, 3, "std_udp", "secret", "");
-    order(3, "online");
+    lab.until("node 3 is back", || {
+        let log = lab.log(1);
+        log.rsplit_once("lost its process")?
+            .1
+            .contains("members 1 2 3, with quorum")
+            .then_some(())
+    });
     lab.stop(1, "KILL");
     until_on(3);
+    until_printed(&lab, 3, "node 1 has fallen silent");
 }
 
 #[test]
@@ -128,13 +136,13 @@ fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
     };
     start(&lab, 1, "std_udp", "authkey", "");
     until_members(&[1, 2, 3]);
-    until_printed(&lab, 1, "present: {1, 2, 3}, is_quorate: true");
+    until_printed(&lab, 1, "members 1 2 3, with quorum");
     // The client sends 102 messages, the last of them with a mebibyte, and ends once it also has 102 messages of our node.
     let client = compile("cpg_client");
     let client = lab.piped(2, &["timeout", "60", &client.path, "chat", "2", "102"]);
     lab.until("corosync's messages", || {
         (lab.log(1)
-            .matches("Message { from: Process { node: 2")
+            .matches("Message { from: Process { node: n2")
             .count()
             == 102)
             .then_some(())
