@@ -194,6 +194,39 @@ fn named(text: &str, module: &[String]) -> Vec<Module> {
     paths.into_iter().map(from_root).collect()
 }
 
+/// Returns the names that a crate's root imports, each with the first word of its path.
+fn imported_by_root(text: &str) -> BTreeMap<String, String> {
+    let lines = text
+        .lines()
+        .map(|line| line.split("//").next().unwrap_or(""));
+    // With this, an alias becomes the last word of its path.
+    let code = lines.collect::<Vec<_>>().join(" ").replace(" as ", "::");
+    let mut paths = Vec::new();
+    for (_, tree) in code
+        .split(';')
+        .filter_map(|statement| statement.rsplit_once(" use "))
+    {
+        // The word also occurs in strings.
+        if !tree.contains('"') {
+            flatten(tree.trim_start_matches("crate::"), &[], &mut paths);
+        }
+    }
+    paths
+        .iter()
+        .map(|path| (path[path.len() - 1].clone(), path[0].clone()))
+        .collect()
+}
+
+#[test]
+fn names_are_followed_through_the_root() {
+    let names = imported_by_root("mod a;\n#[cfg(x)]\npub use a::{B, c::D as E};\nuse crate::f::G;");
+    let names: Vec<_> = names
+        .iter()
+        .map(|(name, module)| format!("{module}:{name}"))
+        .collect();
+    assert_eq!(names, ["a:B", "a:E", "f:G"]);
+}
+
 /// Returns the modules by parent, each with the siblings that it uses.
 fn siblings(package: &Path) -> BTreeMap<Module, BTreeMap<String, BTreeSet<String>>> {
     let src = package.join("src");
@@ -210,8 +243,15 @@ fn siblings(package: &Path) -> BTreeMap<Module, BTreeMap<String, BTreeSet<String
         }
     }
     let mut all: BTreeMap<Module, BTreeMap<String, BTreeSet<String>>> = BTreeMap::new();
+    let imported = modules
+        .get(&Module::new())
+        .map(|root| imported_by_root(root))
+        .unwrap_or_default();
     for (module, text) in &modules {
         for mut path in named(text, module) {
+            if let Some(home) = path.first().and_then(|name| imported.get(name)) {
+                path = vec![home.clone()];
+            }
             while !path.is_empty() && !modules.contains_key(&path) {
                 path.pop();
             }
@@ -242,24 +282,55 @@ fn is_in_cycle(module: &str, group: &BTreeMap<String, BTreeSet<String>>) -> bool
     false
 }
 
+/// The cycles that are accepted: the package and the parent module, and the siblings in the cycle.
+const ACCEPTED_CYCLES: &[(&str, &str)] = &[
+    // Each phase of the membership protocol returns the next phase.
+    (
+        "totem::ring",
+        "circulation commit gather operational recovery",
+    ),
+    // `resource` adds methods to `Builder` and `Node`, which hold its declarations and its queue.
+    ("ringwright", "builder node resource"),
+    // Each part sends requests to the node's thread through `coordination`, which carries them out.
+    (
+        "ringwright::replication",
+        "agreed cluster coordination heartbeat replica",
+    ),
+    // A handle sends requests, and some requests carry a handle or a session. The platform's
+    // sockets implement the traits that they serve.
+    ("runtime", "handle optional platform request session socket"),
+    // The schema takes its words from the typed sections, which are read through the schema.
+    (
+        "conf",
+        "checks cmap config crypto document logging nodelist quorum scheduling schema store totem unknown value words",
+    ),
+    // The outputs carry batches and the status, whose modules produce outputs.
+    ("replica", "apply archive output replica shared"),
+];
+
 #[test]
-fn sibling_modules_form_no_cycles() {
-    // Phases depend on each other, as each returns the next one.
-    let phases = ["circulation", "commit", "gather", "operational", "recovery"];
+fn sibling_modules_form_only_the_accepted_cycles() {
+    let mut cycles = BTreeSet::new();
     for package in packages() {
+        let name = package.file_name().unwrap().to_string_lossy();
         for (parent, group) in siblings(&package) {
             let cycle: Vec<_> = group
                 .keys()
                 .filter(|module| is_in_cycle(module, &group))
-                .filter(|module| parent != ["ring"] || !phases.contains(&module.as_str()))
+                .cloned()
                 .collect();
-            assert!(
-                cycle.is_empty(),
-                "{} {parent:?}: {cycle:?}",
-                package.display()
-            );
+            if !cycle.is_empty() {
+                cycles.insert((
+                    [&[name.to_string()], &parent[..]].concat().join("::"),
+                    cycle.join(" "),
+                ));
+            }
         }
     }
+    let accepted = ACCEPTED_CYCLES
+        .iter()
+        .map(|&(parent, cycle)| (parent.into(), cycle.into()));
+    assert_eq!(cycles, accepted.collect());
 }
 
 #[test]
@@ -298,9 +369,14 @@ fn only_the_platform_layer_asks_for_the_operating_system() {
     .concat()
     .iter()
     // Floating addresses are the only part of the API that other systems lack.
-    .filter(|it| !it.starts_with(src.join("platform")) && !it.ends_with("resource/address.rs"))
+    .filter(|it| !it.starts_with(src.join("linux")) && !it.ends_with("resource/address.rs"))
+    .filter(|it| !it.starts_with(src.join("platform")))
     {
-        let text = read(file);
+        // The root has to declare the module `linux`.
+        let text = read(file).replace(
+            "#[cfg(all(feature = \"netlink\", target_os = \"linux\"))]\npub mod linux;",
+            "",
+        );
         // Tests may be for one system, and the attribute that says so precedes their module.
         let code = text
             .split_once("\nmod tests {")
@@ -338,8 +414,10 @@ fn every_file_is_part_of_its_package() {
                 .filter(|parent| parent.exists())
                 .any(|parent| {
                     let text = read(parent);
-                    text.lines()
-                        .any(|line| line.trim_end().ends_with(&format!("mod {stem};")))
+                    text.lines().any(|line| {
+                        line.ends_with(&format!("mod {stem};"))
+                            || line.contains(&format!("path = \"{stem}.rs\""))
+                    })
                 });
             assert!(declared, "no module declares {}", file.display());
         }

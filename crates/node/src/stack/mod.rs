@@ -36,7 +36,9 @@ use resources::{ResourceManager, Resources};
 /// have no values.
 #[cfg(not(feature = "resources"))]
 pub mod manager {
-    pub use super::resources::{NoManager as Input, NoManager as Output, NoManager as Settings};
+    pub use crate::stack::resources::{
+        NoManager as Input, NoManager as Output, NoManager as Settings,
+    };
 }
 
 /// The part of a [`Node`](crate::Node) above its links, which is the part that a journal records.
