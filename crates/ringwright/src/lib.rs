@@ -1,63 +1,67 @@
-//! A cluster inside your program: members, quorum, resources that fail over, leaders with fencing tokens, shards, and replicated state. It
-//! is encrypted, finds its peers by name, and needs no other service.
+//! corosync's membership and quorum, and Pacemaker's resources, inside your program. The cluster is
+//! encrypted, finds its peers by name, and needs no other service.
 //!
 //! ```no_run
-//! # #[derive(Default, serde::Serialize, serde::Deserialize)]
-//! # struct Locks;
-//! # impl ringwright::replication::StateMachine for Locks { type Command = (); type Reply = (); fn apply(&mut self, (): ()) {} }
-//! # use ringwright::Node;
-//! # async fn run(secret: &[u8], directory: &str, command: ()) -> Result<(), Box<dyn std::error::Error>> {
-//! let node = Node::builder(1)
-//!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
-//!     .key(secret).store(directory).start().await?;
-//! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
-//! locks.apply(command).guard(&guard).await?;                       // refused if it no longer leads
-//! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
-//! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
-//! # Ok(())
-//! # }
+//! use ringwright::resource::{Agent, Constraint, Resource, Score};
+//! use ringwright::{Event, Node, Quorum};
+//!
+//! async fn run(worker: impl Agent) -> ringwright::resource::Result {
+//!     let node = Node::builder(1)
+//!         .peers([(1, "app-1:7400"), (2, "app-2:7400")])
+//!         .key(ringwright::key_file("/etc/app/key")?)
+//!         .store("/var/lib/app")
+//!         .quorum(Quorum::tie_breaker(1))
+//!         .resource(Resource::leased("worker"), worker) // runs on one node, and fails over
+//!         .constraint(Constraint::location("worker", 2, Score(100)))
+//!         .start()
+//!         .await?;
+//!     let mut events = node.events();
+//!     loop {
+//!         match events.recv().await? {
+//!             Event::Ring(ring) => println!("ring {} has lost {:?}", ring.id, ring.left),
+//!             Event::Members(members) => println!("quorum: {}", members.is_quorate),
+//!             event => println!("{event}"),
+//!         }
+//!     }
+//! }
 //! ```
 //!
 //! | for | see |
 //! |---|---|
-//! | names, ports, keys | [`Builder`], [`Node::change_key`] |
-//! | which nodes are present, and whether they have quorum | [`Node::watch_members`], [`Quorum`] |
-//! | workers and addresses that fail over under constraints, also on two nodes | the module `resource` |
-//! | one leader | [`Node::campaign`], [`Node::watch_leader`], [`OwnerGuard`] |
-//! | work that is spread over the nodes | [`Node::shards`] |
-//! | state that loses no acknowledged command | [`Node::replica`] |
-//! | founding, growing, shrinking, replacing | [`Node::bootstrap`], [`Node::add_peer`], [`Node::remove_peer`], [`Node::recover`] |
-//! | running it in production | [`Node::readiness`], [`Node::metrics`], [`Node::drain`] |
+//! | names, ports, keys | [`Builder`] |
+//! | who is present, and whether they have quorum | [`Node::watch_members`], [`Quorum`] |
+//! | each ring's id, and why a node has left | [`Node::events`] |
+//! | workers and addresses that fail over, also on two nodes | the module `resource` |
 //! | messages in one order | [`Node::join_group`] |
+//! | leaders, shards and replicated state | the module `replication` |
 //!
-//! The node runs on a thread of its own. Your agents, your states, and the closures that read them, run on your tokio runtime.
-//!
-//! Logs go to `tracing`, within a span `node`, and gauges to the `metrics` facade.
+//! The node runs on a thread of its own, and your agents run on your tokio runtime. It is the sans-IO
+//! node of the crate `ringwright-node`, and a cluster may mix both crates. Logs go to `tracing`,
+//! within a span `node`, and gauges to the `metrics` facade.
 //!
 //! # Guarantees
-//! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
-//!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Apply::request_id`] makes a retry safe.
-//! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
-//! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the clocks' rates differ by less than 3 % and no
-//!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
-//! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first start needs all of them. Use at least three.
-//! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one machine at a time. Forcing a minority to go
-//!   on, or restoring a backup, may lose acknowledged commands.
-//! * **Trust.** Whoever has the key can read and change everything, even after [`Node::remove_peer`], and can decrypt recorded traffic. Files
-//!   aren't encrypted.
+//! * **Members.** All members of a ring agree on its id and its members, and get a group's messages
+//!   in the same order.
+//! * **Quorum.** With a majority or a tie breaker, at most one side of a cut keeps quorum. A node
+//!   that is cut off learns of that some seconds later, so only a lease says whether it may act.
+//! * **Resources.** A leased resource has at most one valid guard, if the clocks' rates differ by at
+//!   most 1 % from real time and no clock is stopped. A paused holder may still act late, so pass its
+//!   fencing token on. [`Quorum`] has the exceptions for two nodes.
+//! * **Trust.** Whoever has the key can read and change everything, and can decrypt recorded traffic.
+//!   Files aren't encrypted.
 //!
 //! Paths that begin with `docs/` name guides in the source repository.
 //!
 //! # Features
-//! None is on by default. `cargo doc` only shows the features that your program has chosen.
+//! Only `resources` is on by default. `cargo doc` only shows the features that your program has chosen.
 //!
 //! | feature | adds |
 //! |---|---|
-//! | `admin` | `Builder::admin_socket`, for the command `ringwright admin` |
 //! | `resources` | the module `resource`, with Pacemaker's scheduler |
 //! | `floating-address` | `Builder::floating_address`; includes `resources` |
 //! | `corosync-conf` | the module `corosync`: a node from a corosync.conf, in a ring of corosync nodes |
+//! | `replication` | `Builder::replication` and the module `replication` |
+//! | `admin` | `Builder::admin_socket`, for `ringwright admin`; includes `replication` |
 //!
 //! # Systems
 //! The crate builds for Linux, macOS and Windows, and needs no privileges. `docs/embedding/systems.md` lists the differences.

@@ -45,7 +45,7 @@ impl ReplicatedNode {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
-    /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
+    /// # let node = ringwright::Node::builder(1).replication().peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// # async fn serve(_: u32) {}
     /// let mut mine = node.shards("shards", 0..48).await?;
     /// // A real program calls `next` in a loop, for as long as it runs.

@@ -141,7 +141,7 @@ impl ReplicatedNode {
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), Box<dyn std::error::Error>> {
     /// # let socket = std::net::UdpSocket::bind("127.0.0.1:0")?;
-    /// # let node = ringwright::replication::ReplicatedNode::builder(1).peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
+    /// # let node = ringwright::Node::builder(1).replication().peers([(1, socket.local_addr()?)]).socket(socket).clear_text().start().await?;
     /// // Without `in_memory`, the replica is stored in the node's directory.
     /// let counter = node.replica("hits", Counter::default()).in_memory().await?;
     /// assert_eq!(counter.apply(2).await?, 2); // Returns once a majority has the command.

@@ -120,7 +120,7 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};
-    /// # use ringwright::{StateMachine, replica::OldSnapshot};
+    /// # use ringwright::replication::{OldSnapshot, StateMachine};
     /// #[derive(Deserialize)]
     /// struct First { total: u64 }
     ///
