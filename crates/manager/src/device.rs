@@ -13,7 +13,6 @@ use ringwright_scheduler::cib::{
     Attrs, Cib, Constraint, NodeState, NvSet, Primitive, Resource, Status,
 };
 use ringwright_scheduler::{Cause, Options, place};
-use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
 use crate::config::intent::is_enabled;
@@ -23,7 +22,8 @@ use crate::input::cib::drop_pairs;
 use crate::resource::{Agent, FenceOperation, Fencing};
 
 /// An enabled fence device.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Device {
     /// The id of the device's resource in the configuration.
     pub id: String,
@@ -101,7 +101,8 @@ impl Device {
 pub type FenceLevels = Vec<Vec<Device>>;
 
 /// Plan for fencing a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct FencePlan {
     /// The member that asks the devices.
     pub by: NodeId,

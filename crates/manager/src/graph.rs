@@ -7,15 +7,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
 use super::device::FencePlan;
 use super::io::AbandonReason;
 use crate::resource::{Action, FenceOperation, Operation};
 use crate::{Instant, NodeId};
 
 /// What a step does.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Work {
     /// A pseudo-action, with its name. It does nothing, and only orders other steps.
     Pseudo(String),
@@ -65,7 +64,8 @@ pub enum Work {
 }
 
 /// A step, and the steps that must be done before it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Step {
     /// The step's number, which is unique within its graph.
     pub id: u32,
@@ -114,7 +114,8 @@ pub struct Graph {
 }
 
 /// Progress of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Progress {
     /// Waiting for other steps.
     Waiting,
@@ -127,7 +128,8 @@ pub enum Progress {
 }
 
 /// Limits on concurrent actions: Pacemaker's `batch-limit`, `node-action-limit` and `migration-limit`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Limits {
     /// Actions on all nodes together; `None` for no limit.
     pub all: Option<usize>,
@@ -138,7 +140,8 @@ pub struct Limits {
 }
 
 /// A graph that is being carried out.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Transition {
     /// The transition's number, which is the same on all members.
     number: u32,
@@ -316,7 +319,8 @@ impl Transition {
 }
 
 /// A class of steps to which the same concurrency limits apply.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum LimitClass {
     /// Steps that neither run an agent nor fence a node. No limit applies to them.
     Unlimited,
@@ -345,7 +349,8 @@ impl LimitClass {
 }
 
 /// Counts of the running steps.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Load {
     /// Agent actions and fencings on all nodes together.
     all: usize,

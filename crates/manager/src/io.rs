@@ -10,8 +10,6 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use crate::config::stored_cib::{CibVersion, ConfigMark, StoredCib};
 use crate::resource::{
     Action, AttemptId, ExitCode, Fencing, Operation, Outcome, Renewal, RevocationNonce,
@@ -21,7 +19,8 @@ use crate::shared::change::{Change, ChangeError};
 use crate::{Instant, NodeId};
 
 /// Settings passed to the resource manager at startup.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Settings {
     /// The configuration that was last stored on this node's disk, if any.
     pub(crate) stored_config: Option<StoredCib>,
@@ -95,7 +94,8 @@ impl Settings {
 }
 
 /// An answer from the executor, or a caller's request for a change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Input {
     /// An executor answered [`Output::Act`].
     Done {
@@ -336,7 +336,8 @@ pub enum Event {
 }
 
 /// Reason why a transition isn't completed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum AbandonReason {
     /// The shared state was changed.
     Change,

@@ -51,26 +51,6 @@ use alloc::string::String;
 use bytes::Bytes;
 use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::{Instant, NodeId, RingId};
-use serde::{Deserialize, Serialize};
-
-pub use config::document::CIB_MAX;
-pub use config::stored_cib::{CibVersion, ConfigMark, DamagedCib, StoredCib};
-pub use device::{Device, FenceLevels, FencePlan};
-pub use fencing::{NotFencedReason, PastFencing};
-pub use graph::{Graph, Limits, Progress, Step, Transition, Work};
-pub use input::unplugged::{UNPLUGGED, UNPLUGGED_BAN};
-pub use io::{AbandonReason, Event, Input, Output, Settings};
-pub use lease::acks::datagram_name;
-pub use lease::timers::LEASE_MIN;
-pub use lease::wait_of;
-pub use nodelist::Nodelist;
-pub use plan::changes::configuration_errors;
-pub use resource::RevocationNonce;
-pub use shared::SharedState;
-pub use shared::change::{Change, ChangeError, STALE};
-pub use shared::history::{History, Record};
-pub use shared::status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfenced};
-pub use sync::message::PROTOCOL_VERSION;
 
 use fencing::state::Fencings;
 use fencing::watchdog::Watchdog;
@@ -92,6 +72,25 @@ use sync::outbox::Effects;
 use sync::pending_changes::{Callers, ChangeProgress};
 use sync::ring::RingState;
 use sync::storing::Storage;
+
+pub use config::document::CIB_MAX;
+pub use config::stored_cib::{CibVersion, ConfigMark, DamagedCib, StoredCib};
+pub use device::{Device, FenceLevels, FencePlan};
+pub use fencing::{NotFencedReason, PastFencing};
+pub use graph::{Graph, Limits, Progress, Step, Transition, Work};
+pub use input::unplugged::{UNPLUGGED, UNPLUGGED_BAN};
+pub use io::{AbandonReason, Event, Input, Output, Settings};
+pub use lease::acks::datagram_name;
+pub use lease::timers::LEASE_MIN;
+pub use lease::wait_of;
+pub use nodelist::Nodelist;
+pub use plan::changes::configuration_errors;
+pub use resource::RevocationNonce;
+pub use shared::SharedState;
+pub use shared::change::{Change, ChangeError, STALE};
+pub use shared::history::{History, Record};
+pub use shared::status::{NodeStatus, PRIVATE, PossibleHolders, Presence, Unfenced};
+pub use sync::message::PROTOCOL_VERSION;
 
 /// How many agents run at once on a node that hasn't set a number with [`Settings::with_jobs`].
 const DEFAULT_JOBS: usize = 4;
@@ -115,7 +114,8 @@ pub(crate) struct PlanInput<'a> {
 }
 
 /// The resource manager of one node: a state machine that is fed the ring's events and returns [`Output`]s.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Manager {
     /// This node, the time, the ring and the membership.
     cx: Context,

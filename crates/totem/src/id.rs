@@ -4,7 +4,7 @@ use core::fmt;
 
 /// A node id, `nodelist.node.nodeid`. Never 0 for a live node.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct NodeId(pub u32);
 
 impl fmt::Display for NodeId {
@@ -44,7 +44,7 @@ impl core::str::FromStr for NodeId {
 ///
 /// Printed as in corosync, `1.d`, with both parts in hexadecimal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct RingId {
     /// The lowest node id among the members.
     pub rep: NodeId,

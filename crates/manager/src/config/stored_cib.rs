@@ -62,8 +62,9 @@ impl CibVersion {
 /// Configurations are compared first by their *term*, which is the sequence number of the last quorate ring that agreed on them, and then
 /// by their version. The term comes first so that acknowledged changes are never lost: a node that was cut off with a change that no other
 /// node has seen has an older term, however high its version is.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(into = "String", try_from = "String")]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "snapshot", serde(into = "String", try_from = "String"))]
 pub struct StoredCib {
     /// The id of the cluster that this configuration belongs to; 0 until the first change.
     cluster_id: u64,
@@ -86,7 +87,8 @@ pub struct StoredCib {
 }
 
 /// Identifies one version of the configuration on disk. A change of the status doesn't change the mark, because the status isn't stored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConfigMark {
     /// The sequence number of the last quorate ring that agreed on the configuration.
     pub(crate) term: u64,

@@ -6,14 +6,14 @@
 use core::fmt;
 
 use ringwright_scheduler::cib::value::parse_bool;
-use serde::{Deserialize, Serialize};
 
 use super::super::{PlanInput, SharedState};
 use crate::NodeId;
 use crate::shared::status::Presence;
 
 /// Reason why a node isn't fenced although placement asks for it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum NotFencedReason {
     /// This partition has no quorum.
     NoQuorum,

@@ -25,7 +25,6 @@ use ringwright_scheduler::cib::Cib;
 use ringwright_scheduler::cib::options::Setting;
 use ringwright_scheduler::node_priorities;
 use ringwright_totem::ring::timing::Timing;
-use serde::{Deserialize, Serialize};
 
 use super::PlanInput;
 use super::device::{self, Device, FenceLevels, FencePlan};
@@ -72,7 +71,8 @@ pub(super) fn corosync_detection_time(timing: &Timing) -> Duration {
 }
 
 /// A fencing that this node carries out.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ActiveFencing {
     /// The id under which this fencing is reported to the other members.
     id: AttemptId,
@@ -95,7 +95,8 @@ pub(super) struct ActiveFencing {
 }
 
 /// What a fencing is waiting for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum FenceState {
     /// Waits until this time, for a configured delay or between two attempts.
     Waiting(Instant),

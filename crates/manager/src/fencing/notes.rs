@@ -4,8 +4,6 @@ use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
 use alloc::string::String;
 
-use serde::{Deserialize, Serialize};
-
 use super::super::shared::SharedState;
 use crate::shared::change::Change;
 use crate::shared::status::Presence;
@@ -15,7 +13,8 @@ use crate::{Instant, NodeId};
 const PAST_MAX: usize = 100;
 
 /// A fencing that has ended.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct PastFencing {
     /// The target of the fencing.
     pub node: NodeId,
@@ -30,7 +29,8 @@ pub struct PastFencing {
 }
 
 /// What this member remembers about fencings for `status`.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct FencingNotes {
     /// For each fencing in progress, the message of its last failed attempt.
     pub(crate) failures: BTreeMap<NodeId, String>,

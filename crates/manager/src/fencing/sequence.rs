@@ -15,8 +15,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::super::device::{Device, FenceLevels};
 use crate::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 
@@ -37,7 +35,8 @@ pub(super) enum NextStep {
 }
 
 /// Reason why a node wasn't fenced.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct NotFenced {
     /// The reason, as a message for the operator.
     pub(crate) why: String,
@@ -46,7 +45,8 @@ pub(crate) struct NotFenced {
 }
 
 /// What the sequence does with the current device.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
     /// Ask whether the device can fence the target.
     Query,
@@ -61,7 +61,8 @@ enum Phase {
 }
 
 /// The progress of one fencing through its levels and devices.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct FenceSequence {
     /// The name of the node to fence.
     target: String,
@@ -390,9 +391,10 @@ impl FenceSequence {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use alloc::collections::{BTreeMap, BTreeSet};
     use alloc::vec;
+
+    use super::*;
 
     fn device(id: &str, parameters: &[(&str, &str)]) -> Device {
         let pairs = parameters.iter();

@@ -6,8 +6,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::{ActiveFencing, FenceState, FencingNotes, NotFencedReason};
 use crate::shared::SharedState;
 use crate::sync::context::Context;
@@ -15,7 +13,8 @@ use crate::sync::message::InFlight;
 use crate::{Instant, NodeId};
 
 /// This member's local state for fencing.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Fencings {
     /// The fencings that this member carries out, by target.
     pub(crate) own: BTreeMap<NodeId, ActiveFencing>,

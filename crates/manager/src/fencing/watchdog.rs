@@ -12,7 +12,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
-use serde::{Deserialize, Serialize};
 
 use super::{FenceState, Fencer, NotFenced, STILL_ONLINE, may_fence_online};
 use crate::config::{intent, options};
@@ -33,7 +32,8 @@ use crate::{Instant, NodeId};
 const RENEWAL_MIN: Duration = Duration::from_millis(500);
 
 /// This node's watchdog, and what it guards.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Watchdog {
     /// The time from the last feeding to the reset; `None` if the host has no watchdog.
     timeout: Option<Duration>,
@@ -242,7 +242,8 @@ impl Watchdog {
 }
 
 /// A fencing that waits for the target's watchdog.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct PendingReset {
     /// Why no fence device has fenced the target.
     pub(super) device_failure: NotFenced,

@@ -12,8 +12,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
-use serde::{Deserialize, Serialize};
-
 use ringwright_totem::quorum::Exclusivity;
 use ringwright_totem::tuning::{ACK_REQUESTS_MAX, LEASE_RESERVE};
 
@@ -78,7 +76,8 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// A request for acknowledgements that this node has sent.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Request {
     /// The request's serial number.
     number: u32,
@@ -89,7 +88,8 @@ struct Request {
 }
 
 /// This node's requests for lease acknowledgements, and its answers to the requests of other members.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LeaseAcks {
     /// The votes of each node. Empty if more than half of these votes wouldn't rule out another quorate ring.
     votes: BTreeMap<NodeId, u32>,

@@ -29,7 +29,6 @@ use core::time::Duration;
 
 use ringwright_totem::ring::Visits;
 use ringwright_totem::tuning::TIMER_ERROR_MAX;
-use serde::{Deserialize, Serialize};
 
 use crate::{Instant, RingId};
 
@@ -41,7 +40,8 @@ pub fn wait_of(lease: Duration) -> Duration {
 }
 
 /// This node's lease on one resource.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct HeldLease {
     /// The end of the lease that the executor has confirmed. It is `None` for a resource that a probe has found here, until its first
     /// renewal.
@@ -70,7 +70,8 @@ impl HeldLease {
 }
 
 /// The leases that this node holds, and the evidence of quorum that they rest on.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Leases {
     /// The last time at which a majority was known to be with this node, by their acknowledgements or by a token on a ring whose quorum
     /// isn't known yet. This evidence can renew a lease, but can't start a new lease.

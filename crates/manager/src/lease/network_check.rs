@@ -7,8 +7,6 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 
-use serde::{Deserialize, Serialize};
-
 use super::acks::LeaseAcks;
 use crate::io::Output;
 use crate::local::JobQueue;
@@ -22,7 +20,8 @@ use crate::sync::outbox::Effects;
 /// it has passed.
 ///
 /// Each address has a check of its own, for its interface. All other resources share the check with the empty name.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct NetworkChecks(BTreeMap<String, Option<AttemptId>>);
 
 /// Returns the name of the network check that an action needs.

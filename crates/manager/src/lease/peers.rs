@@ -10,7 +10,6 @@ use core::time::Duration;
 
 use ringwright_totem::quorum::Exclusivity;
 use ringwright_totem::ring::timing::Timing;
-use serde::{Deserialize, Serialize};
 
 use super::timers::LeaseDurations;
 use super::wait_of;
@@ -19,7 +18,8 @@ use crate::sync::message::{Absence, LeasePolicy};
 use crate::{Instant, NodeId, RingId};
 
 /// What a node has announced about the length of its leases.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct AnnouncedLength {
     /// No lease of the node is longer than this. It is zero if the node holds no lease.
     longest: Duration,
@@ -30,7 +30,8 @@ struct AnnouncedLength {
 }
 
 /// What is known about the leases of one node.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct PeerLease {
     /// Since when the node has been on every ring of this node; `None` while it is absent.
     joined: Option<Instant>,
@@ -57,7 +58,8 @@ struct PeerLease {
 }
 
 /// What is known about the leases of all nodes that are or were in the nodelist. A removed node may still have a lease.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct PeerLeases {
     /// When this process started. It knows nothing about earlier times.
     start: Instant,

@@ -12,7 +12,6 @@ use core::time::Duration;
 use ringwright_scheduler::cib::primitive::base_id;
 use ringwright_scheduler::cib::value::TIME_MAX;
 use ringwright_totem::ring::{Conditions, Visits};
-use serde::{Deserialize, Serialize};
 
 use super::Leases;
 use super::acks::LeaseAcks;
@@ -33,7 +32,8 @@ use crate::sync::outbox::Effects;
 use crate::{Instant, NodeId};
 
 /// How far this node's last announcement has got.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum AnnouncementProgress {
     /// The announcement is queued, or on its way round the ring.
     Sent,
@@ -44,7 +44,8 @@ enum AnnouncementProgress {
 }
 
 /// This node's lease policy, and how much of it the other members know.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct OwnLeasePolicy {
     /// The lease lengths that follow from the ring's timers.
     pub(crate) lengths: LeaseDurations,

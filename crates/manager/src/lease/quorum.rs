@@ -13,7 +13,6 @@ use alloc::vec::Vec;
 use ringwright_scheduler::cib::options::ACCEPT_TWO_HOLDERS;
 use ringwright_totem::quorum::{Basis, DeviceVote, Exclusivity};
 use ringwright_totem::ring::Visits;
-use serde::{Deserialize, Serialize};
 
 use super::Leases;
 use super::acks::LeaseAcks;
@@ -25,7 +24,8 @@ use crate::shared::status::{NodeStatus, Presence};
 use crate::{Instant, NodeId, RingId};
 
 /// What keeps a leased resource from having two holders.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum Protection {
     /// Only a ring with an exclusive quorum holds leases.
     #[default]
@@ -38,7 +38,8 @@ pub(crate) enum Protection {
 }
 
 /// Judges whether the installed ring may hold leases.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LeaseQuorum {
     /// What the quorum options guarantee.
     options: Exclusivity,

@@ -7,8 +7,6 @@
 
 use alloc::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use ringwright_totem::tuning::QUIET_INTERVAL;
 
 use super::Leases;
@@ -21,7 +19,8 @@ use crate::sync::outbox::Effects;
 use crate::{Instant, NodeId};
 
 /// This node's revocation nonce, and the nonces of the other nodes.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct RevocationNonces {
     /// The secret of this process, from which its nonces are derived; 0 if its leases can't be revoked.
     secret: [u64; 2],

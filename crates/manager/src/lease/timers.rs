@@ -11,7 +11,6 @@ use ringwright_totem::ring::timing::Timing;
 use ringwright_totem::tuning::{
     ACK_REQUESTS_MAX, CHANGE_ROTATIONS, LEASE_EXTENSION_MAX, MARGIN, TIMER_ERROR_MAX,
 };
-use serde::{Deserialize, Serialize};
 
 /// A lease is renewed this many times within its length, so that a few late renewals don't end it.
 pub(super) const RENEWALS: u32 = 16;
@@ -21,7 +20,8 @@ pub(super) const RENEWALS: u32 = 16;
 pub const LEASE_MIN: Duration = Duration::from_secs(3);
 
 /// The default lengths of a lease, for each kind of ring.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LeaseDurations {
     /// The length in a fast ring whose members acknowledge each other's renewals. It only covers the time without a ring: a suspected
     /// node's time to answer, and three lost JOIN messages. It is `None` if a dead host isn't detected early, or if this length wouldn't be

@@ -7,7 +7,6 @@ use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use ringwright_totem::quorum::{DeviceTimes, DeviceVote};
-use serde::{Deserialize, Serialize};
 
 use super::wait_of;
 use crate::Instant;
@@ -22,7 +21,8 @@ pub(super) fn longest_lease(times: DeviceTimes) -> Duration {
 }
 
 /// The vote of this node's quorum device.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Vote {
     /// The vote as votequorum last reported it.
     cast: Option<DeviceVote>,

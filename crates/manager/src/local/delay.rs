@@ -5,8 +5,6 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::ANSWER_GRACE;
 use crate::Instant;
 use crate::resource::{Action, Operation};
@@ -24,7 +22,8 @@ pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
 }
 
 /// When each delayed action is due, by resource and operation. These times survive a new plan, which would otherwise start the delay again.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Delays(BTreeMap<(String, Operation), Instant>);
 
 impl Delays {

@@ -4,13 +4,12 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 
-use serde::{Deserialize, Serialize};
-
 use crate::resource::{Action, Agent, Operation, Outcome};
 
 /// The agents and parameters of running resources. After a change of the configuration, a stop needs the old values, such as the old pid
 /// file or the old address. Pacemaker does the same.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct StartedParameters {
     /// The agent and the parameters of each running resource, by its id.
     started: BTreeMap<String, (Agent, BTreeMap<String, String>)>,

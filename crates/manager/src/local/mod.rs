@@ -13,8 +13,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use self::delay::Delays;
 use self::instances::StartedParameters;
 use self::pause::FailureStreaks;
@@ -38,7 +36,8 @@ const RUNNING_MAX: usize = 64;
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// An action that is queued or running on this node.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Job {
     /// The transition number and step number that the job belongs to. It is `None` for a repetition of a recurring operation, and for other
     /// unplanned actions.
@@ -85,7 +84,8 @@ impl Job {
 }
 
 /// Identifies an operation of a resource, such as the monitor of `ClusterIP` every 30 s.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct OperationKey {
     /// The id of the resource.
     resource: String,
@@ -96,7 +96,8 @@ struct OperationKey {
 }
 
 /// A job that was passed to the executor and hasn't been answered yet.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct RunningJob {
     /// The job itself.
     job: Job,
@@ -107,7 +108,8 @@ struct RunningJob {
 }
 
 /// A recurring operation.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct RecurringOp {
     /// The job that is run at each repetition.
     job: Job,
@@ -120,7 +122,8 @@ struct RecurringOp {
 }
 
 /// The result of a recurring operation. It is only reported to the members if it differs from the previous result.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct MonitorResult {
     /// The execution status, as `op-status` in a CIB.
     status: u8,
@@ -157,7 +160,8 @@ pub(crate) enum Gate {
 }
 
 /// The queued, running and recurring actions on this node's resources.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct JobQueue {
     /// How many agents may be in their first second (`AGENT_STARTUP`) when a recurring operation starts; 0 for no limit.
     jobs: usize,

@@ -4,8 +4,6 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use crate::Instant;
 
 /// A failure counts as consecutive if it happens within this time after the previous failure and its pause.
@@ -24,11 +22,13 @@ pub(crate) fn backoff(first: Duration, most: Duration, failures: u32) -> Duratio
 }
 
 /// Consecutive failures of each resource that failed recently.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct FailureStreaks(BTreeMap<String, FailureStreak>);
 
 /// The consecutive failures of one resource.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct FailureStreak {
     /// The number of consecutive failures.
     count: u32,
@@ -68,8 +68,9 @@ impl FailureStreaks {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use alloc::vec::Vec;
+
+    use super::*;
 
     #[test]
     fn pause_grows_with_consecutive_failures() {

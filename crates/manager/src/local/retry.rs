@@ -9,8 +9,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::pause::backoff;
 use crate::config::intent;
 use crate::resource::Execution;
@@ -32,7 +30,8 @@ const LATE_MAX: u32 = 5;
 pub(crate) const NO_CALLER: u64 = u64::MAX;
 
 /// The late starts and failures of one resource.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct RetryState {
     /// Consecutive starts that came too late.
     late_starts: u32,
@@ -51,7 +50,8 @@ impl RetryState {
 }
 
 /// Late starts and failures of this node's resources.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Retries(BTreeMap<String, RetryState>);
 
 impl Retries {

@@ -7,8 +7,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::state::Planning;
 use crate::config::intent;
 use crate::fencing::watchdog::Watchdog;
@@ -27,7 +25,8 @@ const STOP_REQUEST_WAIT: Duration = Duration::from_secs(2);
 const HANDOVER_WAIT: Duration = Duration::from_secs(10);
 
 /// A departure in progress.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Leaving {
     /// When the departure began.
     since: Instant,

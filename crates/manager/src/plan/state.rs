@@ -6,7 +6,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use ringwright_scheduler::cib::primitive::base_id;
-use serde::{Deserialize, Serialize};
 
 use super::unfinished::{Unfinished, resource_of};
 use crate::graph::{Progress, Step, Transition, Work};
@@ -15,7 +14,8 @@ use crate::sync::context::Context;
 use crate::{Instant, NodeId};
 
 /// The transitions in progress, and the triggers for the next plan.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Planning {
     /// The transition that is being carried out, if any.
     pub(crate) transition: Option<Transition>,

@@ -10,7 +10,6 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_scheduler::cib::primitive::base_id;
-use serde::{Deserialize, Serialize};
 
 use crate::Instant;
 use crate::graph::{Step, Transition, Work};
@@ -22,7 +21,8 @@ use crate::sync::outbox::Effects;
 const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Earlier transitions with running steps.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Unfinished {
     /// Abandoned transitions with running steps, by number. They still send post-notifications.
     transitions: BTreeMap<u32, Transition>,

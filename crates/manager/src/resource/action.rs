@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use super::{Agent, Lease};
 
 /// The id of one request to the executor, which the answer repeats. An answer with an id that is no longer awaited is ignored.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct AttemptId(pub u64);
 
 /// An OCF agent action. [`Operation::name`] is the word on the agent's command line.
@@ -102,7 +103,8 @@ impl FromStr for Operation {
 }
 
 /// A single action on a single resource.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Action {
     /// Id of this attempt.
     pub attempt: AttemptId,

@@ -5,12 +5,11 @@ use alloc::string::String;
 use core::fmt;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use crate::Instant;
 
 /// The lease that a resource is started with. `T` is the type of the clock's instants.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Lease<T = Instant> {
     /// The time of the last evidence of quorum. If the host's leases were revoked after this time, the executor must not start the
     /// resource.
@@ -37,7 +36,8 @@ impl<T> Lease<T> {
 ///
 /// The executor has to keep this lease beyond the end of the node's process. The next process continues with it, and passes it to
 /// [`Settings::with_watchdog_lease`](crate::Settings::with_watchdog_lease).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct WatchdogLease<T = Instant> {
     /// After this time, the watchdog must not be fed, opened or disarmed. The time may be in the past.
     pub until: T,
@@ -60,7 +60,8 @@ impl<T> WatchdogLease<T> {
 
 /// The result of renewing a resource's lease. Whatever the result, the resource is held no longer than the last end that was confirmed with
 /// [`Renewal::Renewed`], or the end that it was started with.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Renewal {
     /// The resource may be held until the requested end.
     Renewed,

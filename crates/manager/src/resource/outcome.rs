@@ -6,8 +6,6 @@ use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 /// Maximum size of an agent's output in an outcome, in bytes. Debian's OCF agents print at most 13 KiB of metadata.
 pub const OUTPUT_MAX: usize = 64 * 1024;
 
@@ -18,7 +16,8 @@ pub const REASON_MAX: usize = 512;
 pub const LOG_LINES_MAX: usize = 5;
 
 /// Exit code of an agent (OCF resource agent API 1.1, "Exit codes"; 190 and 191 are Pacemaker's).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum ExitCode {
     /// 0: success, or running.
     Ok,
@@ -110,7 +109,8 @@ impl fmt::Display for ExitCode {
 }
 
 /// Execution status, with its `op-status` number in a CIB.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Execution {
     /// 0: the agent ran to completion and returned the exit code itself.
     Done,
@@ -160,7 +160,8 @@ impl fmt::Display for Execution {
 }
 
 /// Result of an action.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Outcome {
     /// Execution status.
     pub execution: Execution,
@@ -267,8 +268,9 @@ impl fmt::Display for Outcome {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use alloc::string::ToString;
+
+    use super::*;
 
     #[test]
     fn exit_codes_round_trip() {

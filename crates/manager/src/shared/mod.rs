@@ -18,7 +18,6 @@ use core::time::Duration;
 use ringwright_scheduler::cib::primitive::base_id;
 use ringwright_scheduler::cib::value::version;
 use ringwright_scheduler::cib::{Cib, FEATURE_SET, Node};
-use serde::{Deserialize, Serialize};
 
 use self::change::{Change, ChangeError};
 use self::fatal_stops::FatalStops;
@@ -32,7 +31,8 @@ use crate::config::stored_cib::{CibVersion, StoredCib};
 use crate::resource::Operation;
 
 /// The state shared by all members of a settled membership.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct SharedState {
     /// The configuration.
     pub config: StoredCib,

@@ -259,7 +259,8 @@ impl PossibleHolders {
 }
 
 /// A node that could not be fenced yet.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Unfenced {
     /// Number of failed attempts since the last change.
     pub failures: u32,

@@ -5,8 +5,6 @@ use alloc::string::String;
 use core::net::IpAddr;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::membership::View;
 use super::message::{Message, ViewId};
 use super::outbox::Effects;
@@ -17,7 +15,8 @@ use crate::shared::change::Change;
 use crate::{Instant, NodeId};
 
 /// This node, the time, and the nodes that it is connected to.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Context {
     /// This node's id.
     pub(crate) me: NodeId,
@@ -34,7 +33,8 @@ pub(crate) struct Context {
 }
 
 /// The relation of the caller's instants to the time of day, and to this process's start.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Clock {
     /// Seconds since 1970 at [`Instant::ZERO`].
     pub(crate) unix_at_zero: u64,
@@ -43,7 +43,8 @@ pub(crate) struct Clock {
 }
 
 /// The nodelist: the names of all nodes, and their addresses.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ListedNodes {
     /// The name of each node.
     pub(crate) names: BTreeMap<NodeId, String>,

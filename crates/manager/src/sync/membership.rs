@@ -8,7 +8,6 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::message::{Hello, InFlight, Message, PROTOCOL_VERSION, ViewId};
 use crate::NodeId;
@@ -19,7 +18,8 @@ use crate::shared::status::{NodeStatus, Presence};
 const DEFERRED_MAX: usize = 1 << 16;
 
 /// A membership of the group, and what its members have reported in it.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct View {
     /// The ring and the members that identify this membership.
     pub(crate) id: ViewId,

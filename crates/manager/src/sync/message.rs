@@ -216,7 +216,8 @@ impl Message {
 }
 
 /// The parts that have arrived so far of each member's current message.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct PartialMessages(BTreeMap<NodeId, Vec<u8>>);
 
 impl PartialMessages {

@@ -10,8 +10,6 @@
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use crate::{Instant, NodeId};
 
 /// How long to wait for a newcomer's manager, which normally joins at its node's next visit of the token. After the wait, the node counts
@@ -21,7 +19,8 @@ const WAIT: Duration = Duration::from_secs(1);
 const DELAYS: u32 = 4;
 
 /// Nodes that have joined the ring, but not the group.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Newcomers {
     /// The nodes that are waited for.
     nodes: BTreeSet<NodeId>,

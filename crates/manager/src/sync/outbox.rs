@@ -4,7 +4,6 @@
 use alloc::collections::VecDeque;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::message::Message;
 use crate::io::{Event, Output};
@@ -13,7 +12,8 @@ use crate::io::{Event, Output};
 const BYTES_MAX: usize = 16 << 20;
 
 /// The messages that the ring hasn't accepted yet, split into parts.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Outbox {
     /// The parts, oldest first. The last part of a change comes with the id of that change.
     parts: VecDeque<(Bytes, Option<u64>)>,
@@ -50,12 +50,13 @@ impl Outbox {
 }
 
 /// The two queues through which all parts of the manager act.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Effects {
     /// Messages to the members.
     pub(crate) outbox: Outbox,
     /// Outputs for the caller, oldest first.
-    #[serde(skip)]
+    #[cfg_attr(feature = "snapshot", serde(skip))]
     pub(crate) outputs: VecDeque<Output>,
 }
 

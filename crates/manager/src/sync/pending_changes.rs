@@ -5,8 +5,6 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
 use super::context::Context;
 use super::message::Message;
 use super::outbox::{Effects, Outbox};
@@ -17,7 +15,8 @@ use crate::shared::SharedState;
 use crate::shared::change::{Change, ChangeError};
 
 /// A change that a caller is waiting for.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct PendingChange {
     /// The change, kept in case it has to be sent again.
     pub(crate) change: Change,
@@ -26,7 +25,8 @@ pub(crate) struct PendingChange {
 }
 
 /// How far a requested change has got.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) enum ChangeProgress {
     /// Waiting for the ring to accept it.
     Queued,
@@ -46,7 +46,8 @@ pub(crate) enum ChangeProgress {
 }
 
 /// The callers on this node that wait for an answer to a change.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Callers {
     /// Each caller's change, by the id that the caller gave it.
     pub(crate) pending: BTreeMap<u64, PendingChange>,

@@ -3,13 +3,12 @@
 
 use alloc::vec::Vec;
 
-use serde::{Deserialize, Serialize};
-
 use super::newcomers::Newcomers;
 use crate::{Instant, NodeId, RingId};
 
 /// The state of the installed ring.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct RingState {
     /// The id of the installed ring.
     pub(crate) id: RingId,

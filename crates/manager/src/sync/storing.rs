@@ -7,8 +7,6 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use super::context::Context;
 use super::message::Message;
 use super::outbox::Effects;
@@ -26,7 +24,8 @@ const STORE_TIMEOUT: Duration = Duration::from_secs(30);
 const STORE_WARNING_DELAY: Duration = Duration::from_secs(5);
 
 /// The progress of storing the configuration on this node's disk.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Storage {
     /// The last configuration that the executor was asked to store.
     storing: ConfigMark,
