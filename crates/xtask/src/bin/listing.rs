@@ -50,8 +50,13 @@ fn definition(docs: &Path, path: &Value) -> Result<Vec<PublicItem>> {
 /// Returns a promised crate's listing.
 fn list(docs: &Path, name: &str) -> Result<String> {
     let (mut items, json) = read(docs, name)?;
-    let targets = entries(&json["index"])
-        .map(|(_, it)| &json["paths"][it["inner"]["use"]["id"].to_string()]["path"]);
+    // rustdoc keeps the re-exports of private modules too, and marks these modules as stripped.
+    let modules = entries(&json["index"]).map(|(_, it)| &it["inner"]["module"]);
+    let targets = modules
+        .filter(|module| module["is_stripped"] == false)
+        .flat_map(|module| module["items"].as_array().into_iter().flatten())
+        .map(|id| &json["index"][id.to_string()]["inner"]["use"]["id"])
+        .map(|id| &json["paths"][id.to_string()]["path"]);
     let mut foreign: Vec<_> = targets
         .filter(|path| path.is_array() && path[0] != name)
         .collect();
@@ -71,7 +76,10 @@ fn list(docs: &Path, name: &str) -> Result<String> {
         } else if item.parent_id() == trait_impl && line.starts_with("pub fn") {
             continue;
         }
-        lines.push(line + "\n");
+        // rustdoc also shows a conversion into an internal type beside its source.
+        if !line.ends_with(" for ringwright_totem::NodeEntry") {
+            lines.push(line + "\n");
+        }
     }
     let is_promised = |word: &str| {
         let (origin, rest) = word.split_once("::").unwrap_or((name, ""));
