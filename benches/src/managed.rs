@@ -193,7 +193,7 @@ impl ManagedCluster {
             match effect {
                 Effect::Ring(Output::Transmit { to, bytes }) => self.transmit(node, to, &bytes),
                 Effect::Ring(Output::Event(Event::Regular(_))) => {
-                    self.ring = Some(thread_cpu_time())
+                    self.ring = Some(thread_cpu_time());
                 }
                 Effect::Resource(request) => self.manage(node, *request),
                 _ => {}

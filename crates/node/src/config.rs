@@ -99,7 +99,8 @@ impl Config {
     /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
     /// bytes. Whoever has the secret can read and change everything. A node needs either this key or [`Config::corosync_key`].
     ///
-    /// Nodes of the crate `ringwright` with the same secret join the same cluster, unless they have replication.
+    /// Nodes of the crate `ringwright` with the same secret join the same cluster, unless they have
+    /// replication.
     pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.secret = Some(Secret::new(secret.as_ref()));
         self

@@ -48,13 +48,13 @@ pub enum LeaveReason {
     Shutdown,
     /// A new process has answered in the node's place.
     Restarted,
-    /// The node's host has reported that nothing listens on the node's port any more. Only the crate
-    /// `ringwright` gets such reports from the system.
+    /// The node's host has reported that nothing listens on the node's port any more. Only the
+    /// crate `ringwright` gets such reports from the system.
     ProcessEnded,
     /// This node's own address or carrier is gone.
     OwnLinkDown,
-    /// The node hasn't answered in time, or doesn't reach all other members. It may be dead, paused,
-    /// or on the other side of a cut.
+    /// The node hasn't answered in time, or doesn't reach all other members. It may be dead,
+    /// paused, or on the other side of a cut.
     Silent,
 }
 
@@ -68,12 +68,14 @@ pub struct Members {
     pub is_quorate: bool,
 }
 
-/// Where the resources run, as far as one node knows. The view may lag, so only a resource's lease says whether the resource may act.
+/// Where the resources run, as far as one node knows. The view may lag, so only a resource's lease
+/// says whether the resource may act.
 #[cfg(feature = "resources")]
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Placement {
-    /// Each resource's name, with the id of its node; `None` if it runs on no node of the present ring.
+    /// Each resource's name, with the id of its node; `None` if it runs on no node of the present
+    /// ring.
     pub resources: BTreeMap<String, Option<NodeId>>,
     /// The present nodes that are on standby, and have stopped all their resources.
     pub standby: BTreeSet<NodeId>,
@@ -81,7 +83,8 @@ pub struct Placement {
 
 #[cfg(feature = "resources")]
 impl Placement {
-    /// Returns the id of the node on which a resource runs; `None` if it runs on no node of the present ring, or is unknown.
+    /// Returns the id of the node on which a resource runs; `None` if it runs on no node of the
+    /// present ring, or is unknown.
     #[must_use]
     pub fn node_of(&self, resource: &str) -> Option<NodeId> {
         *self.resources.get(resource)?
@@ -120,13 +123,15 @@ pub struct Diagnostic {
 pub enum DiagnosticKind {
     /// This node has left its ring, and looks for the members of the next one.
     Gathering,
-    /// The node with this id is alive and tries to join, but it and some member don't hear each other.
+    /// The node with this id is alive and tries to join, but it and some member don't hear each
+    /// other.
     CannotJoin(NodeId),
     /// This process was paused, or its loop has stalled.
     Paused,
     /// Datagrams were dropped, for example because they have another key.
     Dropped,
-    /// The node with this id has another rule for quorum, or other peers. A cut may then start resources twice.
+    /// The node with this id has another rule for quorum, or other peers. A cut may then start
+    /// resources twice.
     QuorumDiffers(NodeId),
     /// The cluster hasn't accepted this node's resources.
     DeclarationRefused,

@@ -7,8 +7,9 @@
 //! 3. Pass what has happened to [`Node::handle_input`], as an [`Input`].
 //!
 //! The node encrypts and authenticates its datagrams itself. Two nodes that get the same seed and inputs return the same outputs. With
-//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and replicas. A cluster may mix the nodes of both crates,
-//! and a node can also join [a ring of corosync nodes](Config::corosync_key).
+//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and
+//! replicas. A cluster may mix the nodes of both crates, and a node can also join [a ring of
+//! corosync nodes](Config::corosync_key).
 //!
 //! # A complete program on `std`
 //!

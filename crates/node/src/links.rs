@@ -182,7 +182,7 @@ impl Links {
                     }));
                 }
                 knet::Output::Deliver { from, message } => {
-                    self.on_message(now, from, message, outputs)
+                    self.on_message(now, from, message, outputs);
                 }
                 knet::Output::Relayed(node) => self.hint(LinkHint::Relayed(node)),
                 knet::Output::SlowReassembly(node) => self.hint(LinkHint::SlowReassembly(node)),

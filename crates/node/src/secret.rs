@@ -1,5 +1,5 @@
-//! A cluster's [`Secret`], and how the key of the links is derived from it. Both promised crates use
-//! this derivation, so their nodes can form one cluster.
+//! A cluster's [`Secret`], and how the key of the links is derived from it. Both promised crates
+//! use this derivation, so their nodes can form one cluster.
 
 use alloc::vec::Vec;
 use core::fmt;

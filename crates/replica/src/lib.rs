@@ -36,7 +36,6 @@ mod archive;
 mod backlog;
 mod batch;
 mod clock;
-#[expect(clippy::missing_errors_doc, reason = "`Refusal` documents the errors")]
 pub mod cluster;
 mod config;
 mod election;

@@ -1,6 +1,7 @@
 //! Starts a node from a list of addresses and a key, for programs that have no corosync.conf.
 //!
-//! [`Builder::start`] checks the settings, opens the node's directory and socket, and starts the event loop on a new thread.
+//! [`Builder::start`] checks the settings, opens the node's directory and socket, and starts the
+//! event loop on a new thread.
 
 use std::convert::Infallible;
 use std::io;
@@ -36,8 +37,8 @@ const BIND_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to bind the port.
 const BIND_PAUSE: Duration = Duration::from_millis(25);
 
-/// The file that a node locks in its directory. With replication it is the lock of the cluster's own
-/// replica, so nodes with and without replication exclude each other.
+/// The file that a node locks in its directory. With replication it is the lock of the cluster's
+/// own replica, so nodes with and without replication exclude each other.
 const LOCK_FILE: &str = "replica-ringwright.cluster.lock";
 
 /// Settings for starting a node; see [`Node::builder`].
@@ -120,8 +121,8 @@ pub enum BuildError {
     /// The directory for state that survives a restart can't be used.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
-    /// The voters have permanently excluded the disk with this directory in an earlier run: it is [retired](crate::Ended::Retired) or [shut
-    /// out](crate::Ended::ShutOut).
+    /// The voters have permanently excluded the disk with this directory in an earlier run: it is
+    /// [retired](crate::Ended::Retired) or [shut out](crate::Ended::ShutOut).
     #[error("the node in {shown} can't start: {1}", shown = .0.display())]
     #[cfg(feature = "replication")]
     Ended(PathBuf, crate::Ended),
@@ -164,13 +165,14 @@ impl Node {
     /// // A cluster of one node. For more nodes, list them all, and start each with its own id.
     /// let peers = [(1, "127.0.0.1:7400")];
     /// # let peers = [(1, std::net::UdpSocket::bind("127.0.0.1:0")?.local_addr()?)];
-    /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes instead").start().await?;
+    /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes
+    /// instead").start().await?;
     ///
     /// let mut chat = node.join_group("chat").await?;
     /// chat.send("hello").await?;
-    /// let joined = chat.recv().await?; // The first event is the membership that includes this process.
-    /// let message = chat.recv().await?;
-    /// assert!(matches!(message, ringwright::group::Event::Message { payload, .. } if payload == "hello"));
+    /// let joined = chat.recv().await?; // The first event is the membership that includes this
+    /// process. let message = chat.recv().await?; assert!(matches!(message,
+    /// ringwright::group::Event::Message { payload, .. } if payload == "hello"));
     /// node.shutdown().await;
     /// # Ok(())
     /// # }
@@ -204,7 +206,8 @@ impl<K> Builder<K> {
     }
 
     /// Sets the rule for quorum, which resources and [`Members::is_quorate`](crate::Members::is_quorate) follow. Default: a majority, but
-    /// two nodes with resources have to choose. Stop all nodes to change the rule or its tie breaker.
+    /// two nodes with resources have to choose. Stop all nodes to change the rule or its tie
+    /// breaker.
     pub fn quorum(mut self, quorum: Quorum) -> Self {
         self.settings.quorum = Some(quorum);
         self
@@ -269,7 +272,8 @@ impl<K> Builder<K> {
 
     /// Sets the directory for state that survives a restart: the ring's sequence number, from which
     /// fencing tokens are made, and the configuration of resources. With replication, it also has
-    /// the list of peers, the leaderships and the replicas. No other node may use the same directory.
+    /// the list of peers, the leaderships and the replicas. No other node may use the same
+    /// directory.
     ///
     /// By default, all state is kept in memory. With replication, a node that restarts then counts
     /// as a new node, and after the restart of a majority there is no leader until all voters are
@@ -306,7 +310,8 @@ impl Builder {
     ///
     /// # Errors
     ///
-    /// Fails if there is no key, a setting is invalid, the port is in use, or the directory is locked or unusable.
+    /// Fails if there is no key, a setting is invalid, the port is in use, or the directory is
+    /// locked or unusable.
     ///
     /// # Panics
     ///
@@ -331,8 +336,9 @@ impl Starting {
         Ok(node)
     }
 
-    /// Makes the remaining checks, and returns the directory of the peers. Unless `needs_votequorum`
-    /// is true, only a node with a rule for quorum or with resources runs votequorum.
+    /// Makes the remaining checks, and returns the directory of the peers. Unless
+    /// `needs_votequorum` is true, only a node with a rule for quorum or with resources runs
+    /// votequorum.
     pub(crate) async fn directory(
         &mut self,
         needs_votequorum: bool,
@@ -399,7 +405,8 @@ impl Starting {
         store: impl Store,
     ) -> Result<Node, StartError> {
         let start = |launch: Launch| {
-            // The address isn't monitored: if the socket fails, binding is retried until it succeeds.
+            // The address isn't monitored: if the socket fails, binding is retried until it
+            // succeeds.
             let (network, address) = (<Network>::Knet(Box::new(knet)), watch::channel(true).1);
             launch
                 .on(self.thread)

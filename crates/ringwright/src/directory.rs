@@ -1,5 +1,5 @@
-//! The peer directory of a node that was started by a [`Builder`](crate::Builder): a task that tracks where each other node is,
-//! and reconfigures the links and the ring to match.
+//! The peer directory of a node that was started by a [`Builder`](crate::Builder): a task that
+//! tracks where each other node is, and reconfigures the links and the ring to match.
 //!
 //! A node that doesn't answer is looked for at the addresses that its name resolves to, and at the
 //! address from which it last pinged this node. A node that answers but isn't in the ring is told
@@ -102,8 +102,9 @@ pub(crate) struct PeerDirectory {
     pub(crate) identity: Option<knet::Identity>,
     /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
     pub(crate) timing: TimingKeys,
-    /// votequorum's options; `None` if the voters of a replicated cluster decide on quorum. With options, only the nodes in this node's settings are admitted, because
-    /// votequorum would count the vote of any member.
+    /// votequorum's options; `None` if the voters of a replicated cluster decide on quorum. With
+    /// options, only the nodes in this node's settings are admitted, because votequorum would count
+    /// the vote of any member.
     votequorum: Option<quorum::Options>,
     /// When the silent nodes are looked for next.
     due: Instant,
@@ -386,7 +387,8 @@ impl PeerDirectory {
         });
     }
 
-    /// Handles the result of a name lookup. A silent node's link moves on to the next address in `bootstrap`, in rotation.
+    /// Handles the result of a name lookup. A silent node's link moves on to the next address in
+    /// `bootstrap`, in rotation.
     fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
         let (Some(entry), Some(listen)) = (self.entries.get_mut(&id), &self.bound) else {
             return;

@@ -7,7 +7,8 @@ use ringwright_replica::{CommandExcerpt, Stop};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Ended {
-    /// The program has called [`Node::shutdown`](crate::Node::shutdown), or has dropped all handles.
+    /// The program has called [`Node::shutdown`](crate::Node::shutdown), or has dropped all
+    /// handles.
     #[error("the node left the cluster")]
     Left,
     /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
@@ -28,12 +29,13 @@ pub enum Ended {
     #[error("{0} was written by another version of this program")]
     #[cfg(feature = "replication")]
     UnknownCommand(CommandExcerpt),
-    /// This [version](crate::replication::StateMachine::VERSION) of the state is in force, and the program only knows earlier versions. The replica keeps its
-    /// log.
+    /// This [version](crate::replication::StateMachine::VERSION) of the state is in force, and the
+    /// program only knows earlier versions. The replica keeps its log.
     #[error("{}: start the newer release", Stop::Outdated(*.0))]
     #[cfg(feature = "replication")]
     Outdated(u32),
-    /// This node's [`Storage`](crate::replication::Storage) has commands that the other nodes have lost or skipped. It is left as it is.
+    /// This node's [`Storage`](crate::replication::Storage) has commands that the other nodes have
+    /// lost or skipped. It is left as it is.
     #[error(
         "its store has commands that the other nodes lack. To join them, move the store and the replica's files away, but keep them"
     )]

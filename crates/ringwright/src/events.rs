@@ -77,6 +77,10 @@ impl Events {
             return Err(EventsError::Lagged(missed));
         };
         self.next += 1;
-        Ok(history.events[usize::try_from(index).expect("the history is short")].clone())
+        #[expect(
+            clippy::cast_possible_truncation,
+            reason = "the history has 256 events"
+        )]
+        Ok(history.events[index as usize].clone())
     }
 }

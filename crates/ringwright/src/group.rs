@@ -84,7 +84,8 @@ impl Sender {
     }
 }
 
-/// A member of a process group; see [`Node::join_group`]. Dropping it leaves the group. The node keeps running as long as it has a session.
+/// A member of a process group; see [`Node::join_group`]. Dropping it leaves the group. The node
+/// keeps running as long as it has a session.
 #[derive(Debug)]
 pub struct Session {
     /// The events from the event loop.

@@ -35,25 +35,26 @@
 //! | messages in one order | [`Node::join_group`] |
 //! | leaders, shards and replicated state | the module `replication` |
 //!
-//! The node runs on a thread of its own, and your agents run on your tokio runtime. It is the sans-IO
-//! node of the crate `ringwright-node`, and a cluster may mix both crates. Logs go to `tracing`,
-//! within a span `node`, and gauges to the `metrics` facade.
+//! The node runs on a thread of its own, and your agents run on your tokio runtime. It is the
+//! sans-IO node of the crate `ringwright-node`, and a cluster may mix both crates. Logs go to
+//! `tracing`, within a span `node`, and gauges to the `metrics` facade.
 //!
 //! # Guarantees
 //! * **Members.** All members of a ring agree on its id and its members, and get a group's messages
 //!   in the same order.
 //! * **Quorum.** With a majority or a tie breaker, at most one side of a cut keeps quorum. A node
 //!   that is cut off learns of that some seconds later, so only a lease says whether it may act.
-//! * **Resources.** A leased resource has at most one valid guard, if the clocks' rates differ by at
-//!   most 1 % from real time and no clock is stopped. A paused holder may still act late, so pass its
-//!   fencing token on. [`Quorum`] has the exceptions for two nodes.
-//! * **Trust.** Whoever has the key can read and change everything, and can decrypt recorded traffic.
-//!   Files aren't encrypted.
+//! * **Resources.** A leased resource has at most one valid guard, if the clocks' rates differ by
+//!   at most 1 % from real time and no clock is stopped. A paused holder may still act late, so
+//!   pass its fencing token on. [`Quorum`] has the exceptions for two nodes.
+//! * **Trust.** Whoever has the key can read and change everything, and can decrypt recorded
+//!   traffic. Files aren't encrypted.
 //!
 //! Paths that begin with `docs/` name guides in the source repository.
 //!
 //! # Features
-//! Only `resources` is on by default. `cargo doc` only shows the features that your program has chosen.
+//! Only `resources` is on by default. `cargo doc` only shows the features that your program has
+//! chosen.
 //!
 //! | feature | adds |
 //! |---|---|

@@ -1,4 +1,5 @@
-//! [`key_file`], which keeps a cluster's secret in a file, and the credentials of a cluster without one.
+//! [`key_file`], which keeps a cluster's secret in a file, and the credentials of a cluster without
+//! one.
 
 use std::fs;
 use std::io::{self, Write};

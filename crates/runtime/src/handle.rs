@@ -349,8 +349,9 @@ impl NodeHandle {
         self.request(Control::Statistics(reply), answer).await
     }
 
-    /// Stops this node's resources as [`NodeHandle::shutdown`] does, and waits until the node could leave. It stays in the ring for the
-    /// programs that still need it, but runs no resources again.
+    /// Stops this node's resources as [`NodeHandle::shutdown`] does, and waits until the node could
+    /// leave. It stays in the ring for the programs that still need it, but runs no resources
+    /// again.
     ///
     /// If the future is dropped, the resources are either all stopped, or stay as they were.
     ///

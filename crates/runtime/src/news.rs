@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 
 #[cfg(feature = "resources")]
 use ringwright_node::Placement;
+use ringwright_node::unstable::Setup;
 use ringwright_node::{Event, Members};
 
 use crate::{observer, watch};
@@ -42,10 +43,26 @@ pub(crate) struct Publisher {
     members: watch::Sender<Members>,
     /// See [`News::placement`].
     #[cfg(feature = "resources")]
-    pub(crate) placement: watch::Sender<Placement>,
+    placement: watch::Sender<Placement>,
 }
 
 impl Publisher {
+    #[cfg_attr(
+        not(feature = "resources"),
+        expect(unused_variables, reason = "no placement")
+    )]
+    pub(crate) fn new(setup: &Setup) -> Self {
+        let publisher = Self::default();
+        // The placement names the declared resources before any of them runs.
+        #[cfg(feature = "resources")]
+        if let Some(supervisor) = &setup.supervisor {
+            publisher
+                .placement
+                .send_replace(supervisor.placement().clone());
+        }
+        publisher
+    }
+
     pub(crate) fn subscribe(&self) -> News {
         News {
             history: self.history.subscribe(),

@@ -1,5 +1,5 @@
-//! A tokio node with the arguments, the orders and the output of the example `std_udp`, for the test
-//! of a cluster that mixes both: `worker ID KEY_FILE DIRECTORY ADDRESS:PORT...`
+//! A tokio node with the arguments, the orders and the output of the example `std_udp`, for the
+//! test of a cluster that mixes both: `worker ID KEY_FILE DIRECTORY ADDRESS:PORT...`
 
 use ringwright::Node;
 use ringwright::resource::{Agent, Resource, ResourceGuard, Result};

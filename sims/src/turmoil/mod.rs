@@ -366,7 +366,8 @@ impl Turmoil {
     /// the node's host at each start with the handle to its production loop, and the returned future is polled until it completes
     /// or the host crashes. tokio's clock advances in virtual time. If the future panics, so does the world.
     ///
-    /// A node can [lead](Node::campaign), unless the settings give it a resource manager with a kernel.
+    /// A node can [campaign](ReplicatedNode::campaign), unless the settings give it a resource
+    /// manager with a kernel.
     pub fn with_application<A: Future<Output = ()> + Send + 'static>(
         settings: &Settings,
         application: impl Fn(NodeId, ReplicatedNode) -> A + Send + Sync + 'static,

@@ -250,7 +250,7 @@ impl Coordinator {
         }
     }
 
-    /// Handles a datagram that [isn't for the ring](is_direct).
+    /// Handles a datagram that isn't for the ring.
     pub fn on_datagram(&mut self, now: Duration, datagram: &[u8]) {
         if self.pass_datagram(now, datagram).is_none() {
             self.undecodable += 1;

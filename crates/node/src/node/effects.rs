@@ -22,7 +22,7 @@ impl Node {
             Effect::Ring(output) => self.on_ring_output(output),
             #[cfg(feature = "resources")]
             Effect::Resource(output) if self.supervisor.is_some() => {
-                self.on_manager_output(*output)
+                self.on_manager_output(*output);
             }
             effect => self.outputs.push_back(Output::Unstable(effect)),
         }

@@ -18,8 +18,8 @@ use ringwright_totem::NodeId;
 use crate::quorum::Rule;
 use crate::stack::manager::{CIB_MAX, StoredCib, configuration_errors};
 
-/// How much a resource wants a node, from `-Score::INFINITY` to [`Score::INFINITY`]. A node with any
-/// other score doesn't start. Source: Pacemaker's scores.
+/// How much a resource wants a node, from `-Score::INFINITY` to [`Score::INFINITY`]. A node with
+/// any other score doesn't start. Source: Pacemaker's scores.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Score(pub i32);
 
@@ -123,8 +123,9 @@ impl Resource {
         self
     }
 
-    /// Sets the score that the resource's present node gets, from 0 to [`Score::INFINITY`]. If it exceeds a [preference](Constraint::location),
-    /// the resource doesn't move back when the preferred node returns. Default: 1. Source: `resource-stickiness`.
+    /// Sets the score that the resource's present node gets, from 0 to [`Score::INFINITY`]. If it
+    /// exceeds a [preference](Constraint::location), the resource doesn't move back when the
+    /// preferred node returns. Default: 1. Source: `resource-stickiness`.
     pub fn stickiness(mut self, score: Score) -> Self {
         self.stickiness = score.0;
         self

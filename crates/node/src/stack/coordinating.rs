@@ -31,8 +31,8 @@ impl Stack {
         result
     }
 
-    /// Passes an input to the coordinator if the input is meant for it. `Continue` returns an input that the rest of the node has to
-    /// handle.
+    /// Passes an input to the coordinator if the input is meant for it. `Continue` returns an input
+    /// that the rest of the node has to handle.
     pub(super) fn coordinate(
         &mut self,
         now: Instant,
@@ -67,8 +67,8 @@ impl Stack {
         }
     }
 
-    /// In a patient ring, makes the leases of leaders and shards as long as the ring's own timeouts, so that a pause that keeps a node in
-    /// the ring costs it nothing.
+    /// In a patient ring, makes the leases of leaders and shards as long as the ring's own
+    /// timeouts, so that a pause that keeps a node in the ring costs it nothing.
     pub(super) fn pass_least_lease(&mut self) {
         if let Some(coordinator) = &mut self.coordinator {
             let timing = self.config.timing();
@@ -93,7 +93,8 @@ impl Stack {
         }
     }
 
-    /// Shows an output of the protocol to the coordinator. Returns true if it was meant for the coordinator alone.
+    /// Shows an output of the protocol to the coordinator. Returns true if it was meant for the
+    /// coordinator alone.
     pub(super) fn notify_coordinator(&mut self, now: Instant, output: &Output) -> bool {
         let (Some(coordinator), now) = (&mut self.coordinator, now.since(Instant::ZERO)) else {
             return false;
@@ -101,7 +102,8 @@ impl Stack {
         match output {
             Output::Event(Event::Synchronised(_)) => coordinator.on_ring(now),
             Output::Event(Event::Ring(ring::Event::Mode(..))) => self.pass_least_lease(),
-            // Replicas send nothing through the ring. A message to one of their groups comes from a foreign process, and is dropped.
+            // Replicas send nothing through the ring. A message to one of their groups comes from a
+            // foreign process, and is dropped.
             Output::Group(group::Event::Message { group, .. }) => {
                 return coordinator.is_process(coordination::PID, group);
             }
@@ -114,8 +116,8 @@ impl Stack {
         false
     }
 
-    /// Takes the coordinator's outputs, and passes its requests to the ring as long as the send queue accepts them. Returns true if the
-    /// ring took any.
+    /// Takes the coordinator's outputs, and passes its requests to the ring as long as the send
+    /// queue accepts them. Returns true if the ring took any.
     pub(super) fn drain_coordinator(&mut self, now: Instant) -> bool {
         let time = now.since(Instant::ZERO);
         while let Some(output) = self

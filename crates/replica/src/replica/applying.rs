@@ -329,7 +329,7 @@ impl Applier {
         }
     }
 
-    /// See [`Recovery::skip`](crate::Recovery::skip).
+    /// See [`Replica::skip`](crate::Replica::skip).
     pub(super) fn skip(&mut self, shared: &mut Shared, index: u64) -> bool {
         let has_panicked = matches!(&shared.progress.stall, Some((command, Failure::Panicked)) if command.index == index);
         if has_panicked {
@@ -339,7 +339,7 @@ impl Applier {
         has_panicked
     }
 
-    /// Withdraws [`Recovery::skip`](crate::Recovery::skip). The command may have been skipped nevertheless.
+    /// Withdraws [`Replica::skip`](crate::Replica::skip). The command may have been skipped nevertheless.
     pub(super) fn cancel_skip(&mut self, shared: &mut Shared) {
         let index = take(&mut self.given_up);
         if shared.progress.commands < index {

@@ -93,7 +93,7 @@ impl Replica {
         has_panicked
     }
 
-    /// Withdraws [`Recovery::skip`]. The command may have been skipped nevertheless.
+    /// Withdraws [`Replica::skip`]. The command may have been skipped nevertheless.
     pub fn cancel_skip(&mut self) {
         self.applier.cancel_skip(&mut self.shared);
     }

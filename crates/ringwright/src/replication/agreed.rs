@@ -28,10 +28,11 @@ use super::coordination::Request;
 use crate::address::Address;
 use crate::directory::{News, PeerDirectory};
 
-/// Extra time that an empty node listens for an existing cluster, to allow for a ping's travel time and for late timers.
+/// Extra time that an empty node listens for an existing cluster, to allow for a ping's travel time
+/// and for late timers.
 const LISTEN_SLACK: Duration = Duration::from_millis(250);
-/// The name of the file with the agreed peers' addresses and the fingerprint of the key in use. A restarted node needs both before it can
-/// reach the other nodes.
+/// The name of the file with the agreed peers' addresses and the fingerprint of the key in use. A
+/// restarted node needs both before it can reach the other nodes.
 const FILE: &str = "peers";
 
 /// A request to accept new credentials. Its sender is dropped once the links accept them.
@@ -56,7 +57,8 @@ pub(super) struct Channels {
 pub(super) struct AgreedPeers {
     /// Finds the peers, and configures the links.
     pub(super) directory: PeerDirectory,
-    /// The ids of the cluster, of this node's disk and of the voters' disks, as they were last given to the links.
+    /// The ids of the cluster, of this node's disk and of the voters' disks, as they were last
+    /// given to the links.
     identity: Identity,
     /// The node's directory on disk, if it has one.
     path: Option<PathBuf>,
@@ -129,10 +131,12 @@ impl AgreedPeers {
             .fingerprint()
     }
 
-    /// Switches to the new credentials at once if `fingerprint` shows that the node was already using them before its restart.
+    /// Switches to the new credentials at once if `fingerprint` shows that the node was already
+    /// using them before its restart.
     ///
-    /// The node never switches in the other direction. After a rollback, its two keys may be given in the opposite order. If it then sent
-    /// packets with the key that was only tried out, every node that still accepts that key would change to it.
+    /// The node never switches in the other direction. After a rollback, its two keys may be given
+    /// in the opposite order. If it then sent packets with the key that was only tried out, every
+    /// node that still accepts that key would change to it.
     fn resume_key(&mut self, fingerprint: u32) {
         if let Some(next) = self
             .directory
@@ -158,10 +162,12 @@ impl AgreedPeers {
         }
     }
 
-    /// Returns how long an empty node with `listed` peers in its settings listens for an existing cluster before it founds a new one.
+    /// Returns how long an empty node with `listed` peers in its settings listens for an existing
+    /// cluster before it founds a new one.
     ///
-    /// The settings may date from the first start of a cluster that has since grown to almost twice its size. The other nodes of that
-    /// cluster ping a silent node four times within their token timeout.
+    /// The settings may date from the first start of a cluster that has since grown to almost twice
+    /// its size. The other nodes of that cluster ping a silent node four times within their token
+    /// timeout.
     pub(super) fn listening_time(&self, listed: usize) -> Duration {
         let timing = Timing::resolve(&self.directory.timing, (2 * listed - 1).min(NODES_MAX));
         timing.unwrap_or_else(|_| self.directory.timing()).token() / 4 + LISTEN_SLACK
@@ -213,8 +219,9 @@ impl AgreedPeers {
                 has_cluster: true,
                 ..
             }) if self.identity.history.is_none() => {
-                // This empty node may have been given an address that a node of another cluster had before. Its own settings say which cluster
-                // it is meant for, so a listed node is only looked for at its listed address.
+                // This empty node may have been given an address that a node of another cluster had
+                // before. Its own settings say which cluster it is meant for, so a listed node is
+                // only looked for at its listed address.
                 if self
                     .directory
                     .entries
@@ -230,7 +237,8 @@ impl AgreedPeers {
         true
     }
 
-    /// Handles a new view of the cluster: completes a change of the key, and stores the agreed addresses.
+    /// Handles a new view of the cluster: completes a change of the key, and stores the agreed
+    /// addresses.
     fn on_view(&mut self, view: &View) {
         if view.identity != self.identity {
             self.directory.identity = Some(of_links(&view.identity));
@@ -243,8 +251,8 @@ impl AgreedPeers {
         let (registry, key) = (&view.registry, self.fingerprint());
         let ready = registry.running().filter(|(.., it)| it.key == key);
         let ready: BTreeSet<u32> = ready.map(|(_, id, _)| id).collect();
-        // Absent voters are waited for too. Such a voter may just be restarting, and the change can be rolled back until the last voter has
-        // the key.
+        // Absent voters are waited for too. Such a voter may just be restarting, and the change can
+        // be rolled back until the last voter has the key.
         let is_ready = view.members.is_subset(&ready) && registry.voters().is_subset(&ready);
         if let Some(next) = self.directory.next_credentials.take_if(|_| is_ready) {
             info!("all voters and members have the new key, and change to it");
@@ -282,7 +290,8 @@ impl AgreedPeers {
             };
             let earlier = self.writer.take();
             self.writer = Some(host::spawn(async {
-                // Two writers at once would share a temporary file, and the older text could end up in place.
+                // Two writers at once would share a temporary file, and the older text could end up
+                // in place.
                 if let Some(earlier) = earlier {
                     let _ = earlier.await;
                 }

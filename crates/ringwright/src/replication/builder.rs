@@ -38,15 +38,15 @@ impl Builder {
     ///
     /// Starting all [listed nodes](Builder::peers) with empty directories founds a cluster, with
     /// these nodes as its voters. A node that lists only itself and has a directory needs
-    /// [`ReplicatedNode::bootstrap`] instead, because it can't tell its first start from the loss of
-    /// its disk. Afterwards the list of peers that the cluster has agreed on is in force, and the
-    /// builder's list only says where to look for the other nodes. A majority of the voters has
+    /// [`ReplicatedNode::bootstrap`] instead, because it can't tell its first start from the loss
+    /// of its disk. Afterwards the list of peers that the cluster has agreed on is in force, and
+    /// the builder's list only says where to look for the other nodes. A majority of the voters has
     /// quorum.
     ///
     /// With a [rule for quorum](Builder::quorum) or with resources, the builder's list stays fixed,
-    /// and the rule counts its nodes. To add or remove a node, change that list first, and then call
-    /// [`ReplicatedNode::add_peer`] or [`ReplicatedNode::remove_peer`], so that the voters follow.
-    /// **Leaders, shards and replicas need a majority under every rule.**
+    /// and the rule counts its nodes. To add or remove a node, change that list first, and then
+    /// call [`ReplicatedNode::add_peer`] or [`ReplicatedNode::remove_peer`], so that the voters
+    /// follow. **Leaders, shards and replicas need a majority under every rule.**
     pub fn replication(self) -> Builder<Replicated> {
         let kind = Replicated {
             previous_key: None,
@@ -66,30 +66,35 @@ impl Builder {
 impl Builder<Replicated> {
     /// Allows only [`ReplicatedNode::bootstrap`] to found a cluster. Use this in production.
     ///
-    /// If all listed nodes lose their disks or get the wrong volumes, they then wait for an operator instead of starting a new, empty
-    /// cluster. Such a cluster can also grow to any size without restarts.
+    /// If all listed nodes lose their disks or get the wrong volumes, they then wait for an
+    /// operator instead of starting a new, empty cluster. Such a cluster can also grow to any size
+    /// without restarts.
     pub fn bootstrap_on_request(mut self) -> Self {
         self.kind.founds_on_request = true;
         self
     }
 
-    /// Opens a Unix socket at this path, through which the command `ringwright admin` shows the cluster, backs it up, drains this node,
-    /// changes the peers, and recovers from a lost majority. Only root and this process's user can use the socket. Default: none.
+    /// Opens a Unix socket at this path, through which the command `ringwright admin` shows the
+    /// cluster, backs it up, drains this node, changes the peers, and recovers from a lost
+    /// majority. Only root and this process's user can use the socket. Default: none.
     ///
-    /// A missing directory is created, and a lock file is kept beside the socket. On Windows, the start fails with
-    /// [`BuildError::AdminSocket`]. A simulated host opens no socket. `docs/embedding/operating.md` describes the commands.
+    /// A missing directory is created, and a lock file is kept beside the socket. On Windows, the
+    /// start fails with [`BuildError::AdminSocket`]. A simulated host opens no socket.
+    /// `docs/embedding/operating.md` describes the commands.
     #[cfg(feature = "admin")]
     pub fn admin_socket(mut self, path: impl Into<PathBuf>) -> Self {
         self.kind.admin_socket = Some(path.into());
         self
     }
 
-    /// Sets how long the program may hang before this node gives up its leaderships and shards. The node keeps voting, and becomes a
-    /// candidate again once the program runs. Default: 10 s. The minimum is 100 ms, and `Duration::MAX` means never.
+    /// Sets how long the program may hang before this node gives up its leaderships and shards. The
+    /// node keeps voting, and becomes a candidate again once the program runs. Default: 10 s. The
+    /// minimum is 100 ms, and `Duration::MAX` means never.
     ///
-    /// The program counts as hanging while the tokio runtime that called [`Builder::start`] runs no task, or while one call of a replica's
-    /// `apply` or `read` doesn't return. The node notices a hang after between 1 and 1.5 times this timeout. It doesn't notice a single
-    /// task that waits for ever.
+    /// The program counts as hanging while the tokio runtime that called [`Builder::start`] runs no
+    /// task, or while one call of a replica's `apply` or `read` doesn't return. The node notices a
+    /// hang after between 1 and 1.5 times this timeout. It doesn't notice a single task that waits
+    /// for ever.
     pub fn hang_timeout(mut self, timeout: Duration) -> Self {
         self.kind.hang_timeout = timeout;
         self
@@ -97,15 +102,17 @@ impl Builder<Replicated> {
 
     /// Sets the old secret that [`Builder::key`] replaces.
     ///
-    /// The node uses the old secret until all voters and members have the new secret, so the key can be changed by restarting one node
-    /// after another. Until the last voter has the new secret, a restart with the old settings rolls the change back. [`ReplicatedNode::change_key`]
-    /// changes the key without a restart.
+    /// The node uses the old secret until all voters and members have the new secret, so the key
+    /// can be changed by restarting one node after another. Until the last voter has the new
+    /// secret, a restart with the old settings rolls the change back.
+    /// [`ReplicatedNode::change_key`] changes the key without a restart.
     pub fn previous_key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.kind.previous_key = Some(Secret::new(secret.as_ref()));
         self
     }
 
-    /// Sets up to 1024 bytes that all [members](ReplicatedNode::watch_peers) see, such as this node's HTTP address. Default: none.
+    /// Sets up to 1024 bytes that all [members](ReplicatedNode::watch_peers) see, such as this
+    /// node's HTTP address. Default: none.
     pub fn data(mut self, data: impl Into<Vec<u8>>) -> Self {
         self.kind.data = data.into();
         self
@@ -177,8 +184,9 @@ impl Replicated {
         let previous = previous.map_err(|why| BuildError::Invalid(why.to_string()))?;
         let places = starting.places.iter();
         let addresses: VecMap<_, _> = places.map(|(id, place)| (*id, place.to_string())).collect();
-        // A single node with a directory can't tell its first start from the loss of its disk, so it doesn't found a cluster by itself. A
-        // node without a directory has nothing to lose, and `add_peer` refuses to let the cluster outgrow it.
+        // A single node with a directory can't tell its first start from the loss of its disk, so
+        // it doesn't found a cluster by itself. A node without a directory has nothing to lose, and
+        // `add_peer` refuses to let the cluster outgrow it.
         let is_lone_disk = addresses.len() == 1 && path.is_some();
         let profile = Profile {
             founds_by_itself: !self.founds_on_request && !is_lone_disk,

@@ -11,8 +11,9 @@ use ringwright_replica::{Status, UnavailabilityReason};
 pub enum Effect {
     /// The call has changed nothing, and never will. It is safe to repeat.
     None,
-    /// The call may have taken effect, or may take effect later, but at most once. Even a read that doesn't show the effect proves
-    /// nothing, so only repeat a command under its [request id](super::Apply::request_id).
+    /// The call may have taken effect, or may take effect later, but at most once. Even a read that
+    /// doesn't show the effect proves nothing, so only repeat a command under its [request
+    /// id](super::Apply::request_id).
     Unknown,
     /// The call has taken effect.
     Applied,
@@ -24,7 +25,8 @@ pub enum Effect {
 pub struct Waiting {
     /// The nodes that the replica was waiting for, as in [`Status::awaited`].
     pub nodes: BTreeSet<u32>,
-    /// The nodes among `nodes` that are reachable and run the replica. Their disks may be full, slow or new.
+    /// The nodes among `nodes` that are reachable and run the replica. Their disks may be full,
+    /// slow or new.
     pub reachable: BTreeSet<u32>,
     /// Why the replicas couldn't begin a new term, if that was the problem.
     pub unavailability: Option<UnavailabilityReason>,
@@ -48,7 +50,8 @@ impl From<Status> for Waiting {
     }
 }
 
-/// Writes one clause for each known cause. Each clause begins with a semicolon, so that it can be appended to a message.
+/// Writes one clause for each known cause. Each clause begins with a semicolon, so that it can be
+/// appended to a message.
 impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let named = |nodes: &BTreeSet<u32>| {

@@ -128,8 +128,10 @@ impl ReplicatedNode {
         page + &metrics::page(&readings)
     }
 
-    /// Prepares this node for a stop: it is no longer [ready](ReplicatedNode::readiness), its leaderships and shards are recalled, and it hands its
-    /// sequencers' roles over. It still votes and answers calls, and keeps its resources. A restart or [`ReplicatedNode::undrain`] ends this state.
+    /// Prepares this node for a stop: it is no longer [ready](ReplicatedNode::readiness), its
+    /// leaderships and shards are recalled, and it hands its sequencers' roles over. It still votes
+    /// and answers calls, and keeps its resources. A restart or [`ReplicatedNode::undrain`] ends
+    /// this state.
     ///
     /// Returns once the cluster has recorded that this node owns nothing, which needs a majority. If the future is dropped, the node may
     /// still be drained.

@@ -1,5 +1,5 @@
-//! Leaders with fencing tokens, shards, replicated state, and a list of peers that changes while the
-//! cluster runs. This module needs the feature `replication`, and [`Builder::replication`].
+//! Leaders with fencing tokens, shards, replicated state, and a list of peers that changes while
+//! the cluster runs. This module needs the feature `replication`, and [`Builder::replication`].
 //!
 //! ```no_run
 //! # #[derive(Default, serde::Serialize, serde::Deserialize)]
@@ -11,10 +11,11 @@
 //!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
 //!     .key(secret).store(directory).replication().start().await?;
 //! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
-//! locks.apply(command).guard(&guard).await?;                       // refused if it no longer leads
-//! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
-//! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
+//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node
+//! leads locks.apply(command).guard(&guard).await?;                       // refused if it no
+//! longer leads let mut mine = node.shards("shards", 0..48).await?;           // each shard has at
+//! most one owner node.add_peer(4, "app-3.app:7400").await?;                    // the cluster
+//! grows while it runs
 //! # Ok(())
 //! # }
 //! ```
@@ -30,16 +31,21 @@
 //! Your states, and the closures that read them, run on your tokio runtime.
 //!
 //! # Guarantees
-//! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and survives while a majority of the voters'
-//!   disks is sound. After an error, its [`Effect`] says whether the command may have been applied. [`Apply::request_id`] makes a retry safe.
-//! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any node. By default, that relies on no clock.
-//! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the clocks' rates differ by less than 3 % and no
-//!   clock is stopped. A paused owner may still act late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
-//! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first start needs all of them. Use at least three.
-//! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one machine at a time. Forcing a minority to go
-//!   on, or restoring a backup, may lose acknowledged commands.
-//! * **Trust.** Whoever has the key can read and change everything, even after [`ReplicatedNode::remove_peer`], and can decrypt recorded traffic. Files
-//!   aren't encrypted.
+//! * **Commands.** If [`Replica::apply`] returns a reply, the command was applied exactly once, and
+//!   survives while a majority of the voters' disks is sound. After an error, its [`Effect`] says
+//!   whether the command may have been applied. [`Apply::request_id`] makes a retry safe.
+//! * **Reads.** [`Replica::read`] sees every command that was acknowledged before the call, on any
+//!   node. By default, that relies on no clock.
+//! * **Owners.** A leadership or a shard has at most one valid [`OwnerGuard`] holder, if the
+//!   clocks' rates differ by less than 3 % and no clock is stopped. A paused owner may still act
+//!   late, so pass its fencing token on: each owner's token is higher, whatever the clocks do.
+//! * **Availability.** All of this needs a connected majority of the voters, and a cluster's first
+//!   start needs all of them. Use at least three.
+//! * **Disks.** An empty, copied or damaged directory only votes once it has caught up. Replace one
+//!   machine at a time. Forcing a minority to go on, or restoring a backup, may lose acknowledged
+//!   commands.
+//! * **Trust.** Whoever has the key can read and change everything, even after
+//!   [`ReplicatedNode::remove_peer`], and can decrypt recorded traffic. Files aren't encrypted.
 
 #[cfg(feature = "admin")]
 mod admin;

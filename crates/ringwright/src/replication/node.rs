@@ -1,5 +1,5 @@
-//! [`ReplicatedNode`]. Its methods are beside their subjects, in the modules `cluster`, `health` and
-//! `replica`.
+//! [`ReplicatedNode`]. Its methods are beside their subjects, in the modules `cluster`, `health`
+//! and `replica`.
 
 use std::ops::Deref;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use crate::Node;
 /// A handle to a running node with [replication](crate::Builder::replication). It also has all
 /// methods of a [`Node`], to which it dereferences.
 ///
-/// Replicas, candidacies, shards and their guards keep the node running, like clones of this handle.
+/// Replicas, candidacies, shards and their guards keep the node running, like clones of this
+/// handle.
 #[derive(Clone)]
 pub struct ReplicatedNode {
     /// The members, the groups and the resources.
@@ -28,7 +29,8 @@ pub struct ReplicatedNode {
     pub(super) coordination: mpsc::UnboundedSender<Request>,
     /// The program's replicas.
     pub(super) replicas: Arc<Replicas>,
-    /// The handle that the admin socket uses. The socket's task only has a weak reference, so that it doesn't keep the node running.
+    /// The handle that the admin socket uses. The socket's task only has a weak reference, so that
+    /// it doesn't keep the node running.
     #[cfg(feature = "admin")]
     pub(super) admin: Option<Arc<Self>>,
     /// Tells the node that the program still runs.
@@ -52,7 +54,8 @@ impl std::fmt::Debug for ReplicatedNode {
 }
 
 impl ReplicatedNode {
-    /// Sends a request about replicas, leaders or shards. If the node has ended, the request is dropped, with any sender of a reply.
+    /// Sends a request about replicas, leaders or shards. If the node has ended, the request is
+    /// dropped, with any sender of a reply.
     pub(super) fn coordinate(&self, request: Request) {
         let _ = self.coordination.send(request);
     }

@@ -16,7 +16,8 @@ pub enum ClusterError<R> {
     /// No majority of the voters was available in time. Nothing was changed.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
-    /// The change wasn't completed in time, but may still be completed later. The call may be repeated.
+    /// The change wasn't completed in time, but may still be completed later. The call may be
+    /// repeated.
     #[error("timeout: the change isn't complete, but may be later{0}")]
     Unknown(Waiting),
     /// The node has ended, or no longer belongs to the cluster. The change may have been made.
@@ -76,8 +77,8 @@ pub enum PeerRefusal {
     /// a builder with a [quorum](crate::Builder::quorum) or resources.
     #[error("node {0} isn't in this node's fixed list of nodes: add it to `peers` first")]
     NotInNodelist(u32),
-    /// Without the node with this id, the [healthy voters](super::Status::healthy_voters) wouldn't be a
-    /// majority.
+    /// Without the node with this id, the [healthy voters](super::Status::healthy_voters) wouldn't
+    /// be a majority.
     #[error("node {0} is needed: without it, too few voters would be running and ready")]
     Needed(u32),
     /// The node with this id may have the only copy of commands of the replica with this name,
@@ -89,8 +90,9 @@ pub enum PeerRefusal {
     /// For 5 s, other calls have kept changing the peers that this call had checked.
     #[error("the peers have changed meanwhile: look at them again, and repeat the call")]
     PeersChanged,
-    /// The node with this id was started with an old list of peers, and the nodes on that list would no longer be a majority of the
-    /// cluster. If they lost their disks, they could found a second cluster.
+    /// The node with this id was started with an old list of peers, and the nodes on that list
+    /// would no longer be a majority of the cluster. If they lost their disks, they could found a
+    /// second cluster.
     #[error(
         "restart node {0} with the present peers in its list first, or with `bootstrap_on_request`: with its old list, it could found a second cluster after losing its disk"
     )]
@@ -158,12 +160,14 @@ impl From<RecoverRefusal> for ClusterError<RecoverRefusal> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SkipRefusal {
-    /// The command with this index can't be skipped, because this node doesn't wait in front of it after a panic.
+    /// The command with this index can't be skipped, because this node doesn't wait in front of it
+    /// after a panic.
     #[error(
         "this node hasn't panicked at command {0}: `status().stall` names the command that it can't apply"
     )]
     NotPanicked(u64),
-    /// The command can't be skipped, because these nodes have applied it, and may have acknowledged it.
+    /// The command can't be skipped, because these nodes have applied it, and may have acknowledged
+    /// it.
     #[error("node {} has applied the command: go back to that node's release, or stop that node to skip the command anyway", list(.0))]
     AppliedBy(BTreeSet<u32>),
 }

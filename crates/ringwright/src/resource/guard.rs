@@ -8,10 +8,12 @@ use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
 /// A resource's right to run on this node, from one [start](super::Agent::start) to the next stop. It has the methods of a leader's
-/// [`OwnerGuard`](crate::OwnerGuard), but rests on quorum instead of a majority of the voters. Dropping it changes nothing.
+/// `OwnerGuard`, but rests on quorum instead of a majority of the voters. Dropping it changes
+/// nothing.
 ///
-/// A [leased](super::Resource::leased) resource must check [`ResourceGuard::is_valid`] before each action. A process may be paused just after that
-/// check, so a system that must never accept a late write also has to check the [fencing token](ResourceGuard::token). The guard of an unleased
+/// A [leased](super::Resource::leased) resource must check [`ResourceGuard::is_valid`] before each
+/// action. A process may be paused just after that check, so a system that must never accept a late
+/// write also has to check the [fencing token](ResourceGuard::token). The guard of an unleased
 /// resource stays valid until the resource has been stopped, or the node has ended.
 #[derive(Clone, Debug)]
 pub struct ResourceGuard {

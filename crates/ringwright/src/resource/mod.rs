@@ -24,7 +24,8 @@
 //! | two nodes with fencing | 13 s, or 18 s if the first node is lost, and the time that fencing takes |
 //! | three nodes, a resource that isn't leased | 16 s, and the time that fencing takes |
 //!
-//! [`Builder::token_timeout`] shortens the long times. [`Node::shutdown`] and [`Node::set_standby`] wait for no timer.
+//! [`Builder::token_timeout`] shortens the long times. [`Node::shutdown`] and [`Node::set_standby`]
+//! wait for no timer.
 //!
 //! If a cluster starts while a node is missing, the first resources start after about 15 s. The missing node may hold leases of which the
 //! others know nothing, so they wait for the longest possible lease.
@@ -199,8 +200,9 @@ impl<K> Builder<K> {
     /// Sets the function that *fences* the node with a given id: it switches that node's machine off or resets it, for example through a
     /// cloud's API. It must return `Ok` only once nothing runs there any more. An error, or no answer within a minute, is retried.
     ///
-    /// Every node that disappears without [leaving](Node::shutdown) is fenced, unless it returns within some seconds. So is a node that hasn't
-    /// appeared 20 s after the others have gained quorum, and a node that can't stop an [unleased](Resource::unleased) resource.
+    /// Every node that disappears without [leaving](Node::shutdown) is fenced, unless it returns
+    /// within some seconds. So is a node that hasn't appeared 20 s after the others have gained
+    /// quorum, and a node that can't stop an [unleased](Resource::unleased) resource.
     pub fn fencing<F: Future<Output = Result> + Send + 'static>(
         mut self,
         fence: impl Fn(NodeId) -> F + Send + Sync + 'static,
@@ -212,15 +214,16 @@ impl<K> Builder<K> {
 }
 
 impl Node {
-    /// Returns a channel that shows where the resources run. It closes when the node ends. On a node
-    /// without resources, the placement stays empty.
+    /// Returns a channel that shows where the resources run. It closes when the node ends. On a
+    /// node without resources, the placement stays empty.
     #[must_use]
     pub fn watch_placement(&self) -> watch::Receiver<Placement> {
         self.runtime.news().placement.clone()
     }
 
     /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this node
-    /// nor the cluster has such a resource. This runs the scheduler on the node's thread. Cancel safe.
+    /// nor the cluster has such a resource. This runs the scheduler on the node's thread. Cancel
+    /// safe.
     ///
     /// # Errors
     /// If the node has ended.

@@ -207,7 +207,7 @@ impl Program for Runner {
             Output::Lease { resource, until } => self.on_lease(clock, resource, until, node),
             Output::Run { id, task, timeout } => self.run(clock, id, task, timeout, node),
             Output::Event(Event::Placement(placement)) => {
-                self.is_on_standby = placement.standby.contains(&self.me)
+                self.is_on_standby = placement.standby.contains(&self.me);
             }
             Output::Event(Event::Diagnostic(line)) => error!("{line}"),
             _ => {}

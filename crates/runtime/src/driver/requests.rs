@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
 
 use ringwright_node::Node;
+use ringwright_node::unstable::knet;
 #[cfg(feature = "resources")]
-use ringwright_node::unstable::manager;
-use ringwright_node::unstable::{Request, knet};
+use ringwright_node::unstable::{Request, manager};
 use ringwright_totem::{Config, Engine, Input, Instant, Rejected, Target};
 use tracing::{debug, info};
 
@@ -84,7 +84,7 @@ impl<T: Transport> Driver<T> {
                 let _ = reply.send(answer);
             }
             Some(Control::Reconfigure(config, knet, reply)) => {
-                let _ = reply.send(self.reconfigure(*config, knet));
+                let _ = reply.send(self.reconfigure(&config, knet));
             }
             Some(Control::Direct(datagrams)) => {
                 if let Some(node) = &mut self.node {
@@ -127,10 +127,14 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Applies a new configuration, to the node first: if the node refuses it, nothing changes.
-    fn reconfigure(&mut self, config: Config, knet: Option<Box<Knet>>) -> Result<(), RequestError> {
+    fn reconfigure(
+        &mut self,
+        config: &Config,
+        knet: Option<Box<Knet>>,
+    ) -> Result<(), RequestError> {
         let unreachable = match &self.network {
-            Network::Udp(transport) => transport.lacks_address(&config),
-            Network::Knet(own) => own.lacks_address(knet.as_ref().unwrap_or(own), &config),
+            Network::Udp(transport) => transport.lacks_address(config),
+            Network::Knet(own) => own.lacks_address(knet.as_ref().unwrap_or(own), config),
         };
         if let Some(node) = unreachable {
             return Err(RequestError::NoAddress(node));
@@ -144,7 +148,7 @@ impl<T: Transport> Driver<T> {
         self.command(Input::Reconfigure(Box::new(config.clone())))
             .map_err(RequestError::Rejected)?;
         if let Network::Udp(transport) = &mut self.network {
-            transport.reconfigure(&config, self.socket.as_mut());
+            transport.reconfigure(config, self.socket.as_mut());
         } else if let Some(knet) = knet {
             self.reconfigure_links(*knet);
         }

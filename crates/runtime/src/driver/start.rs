@@ -164,6 +164,7 @@ impl Launch {
 }
 
 impl<T: Transport> Driver<T> {
+    #[expect(clippy::too_many_lines, reason = "one line for each field")]
     fn launch(
         thread: NodeThread,
         launch: Launch,
@@ -188,11 +189,7 @@ impl<T: Transport> Driver<T> {
         let ended_tx = crate::watch::Sender::new(None);
         let ended = ended_tx.subscribe();
         let clock = Clock::start();
-        let news = Publisher::default();
-        #[cfg(feature = "resources")]
-        if let Some(supervisor) = &setup.supervisor {
-            news.placement.send_replace(supervisor.placement().clone());
-        }
+        let news = Publisher::new(&setup);
         let handle = NodeHandle {
             news: news.subscribe(),
             me,

@@ -120,6 +120,7 @@ impl LinkSockets {
 
     /// Closes the sockets, and takes the links down.
     pub(crate) fn close(self, node: &mut Node, clock: Clock) {
+        drop(self);
         links().for_each(|link| take_link_down(node, clock, link));
     }
 

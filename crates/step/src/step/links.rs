@@ -102,7 +102,7 @@ impl Step {
         let flights = &mut self.flights;
         self.network
             .send_on(self.now, (from, link), to, bytes, |at, flight| {
-                flights.push(at, flight)
+                flights.push(at, flight);
             });
     }
 

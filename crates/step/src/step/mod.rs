@@ -530,7 +530,7 @@ impl Step {
         while let Some(output) = self.host(id).responsive_node().and_then(Node::poll_output) {
             match output {
                 Output::Transmit(datagram) => {
-                    self.transmit_on(id, datagram.link, datagram.to, &datagram.bytes)
+                    self.transmit_on(id, datagram.link, datagram.to, &datagram.bytes);
                 }
                 Output::Drain => self.drain(id),
                 Output::Ping(node) => {
@@ -546,7 +546,7 @@ impl Step {
                 Output::Unstable(Effect::Ring(output)) => self.on_ring_output(id, output),
                 Output::Unstable(Effect::Resource(request)) => self.serve(id, *request),
                 Output::Unstable(Effect::Coordination(output)) => {
-                    self.coordinated.push((id, *output))
+                    self.coordinated.push((id, *output));
                 }
                 Output::Unstable(_) | Output::Event(_) => {}
                 other => unreachable!("a daemon's node doesn't return {other:?}"),

@@ -162,7 +162,7 @@ impl Config {
     }
 
     /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no quorum until
-    /// [`Request::Coordination`](crate::stack::Input::Coordination) has started its cluster.
+    /// `Request::Coordination` has started its cluster.
     #[must_use]
     pub fn with_registry_quorum(mut self) -> Self {
         (self.quorum, self.uses_registry_quorum) = (None, true);

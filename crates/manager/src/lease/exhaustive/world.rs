@@ -332,6 +332,7 @@ impl World {
     }
 
     /// Installs a ring, and does what the managers do when they settle.
+    #[expect(clippy::too_many_lines, reason = "it follows the order of the manager")]
     fn form(&mut self, set: Set) {
         for host in &mut self.hosts {
             host.has_token &= host.members & set == 0;

@@ -137,7 +137,8 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         read(&options.secret_file)?;
     }
     let secret = ringwright::key_file(&options.secret_file)?;
-    let mut builder = Node::builder(options.id).replication()
+    let mut builder = Node::builder(options.id)
+        .replication()
         .peers(options.peers)
         .key(secret)
         .store(&options.data_dir)

@@ -1,9 +1,18 @@
 //! Answers the calls that have one request and one response. Writes become commands of the replica, and reads take a view of its store.
 
-use etcd_client::proto::{PbAlarmMember, PbAlarmRequest, PbAlarmResponse, PbCompactionRequest, PbCompactionResponse, PbDeleteRequest, PbDeleteResponse, PbLeaseGrantRequest, PbLeaseGrantResponse, PbLeaseKeepAliveRequest, PbLeaseKeepAliveResponse, PbLeaseLeasesRequest, PbLeaseLeasesResponse, PbLeaseRevokeRequest, PbLeaseRevokeResponse, PbLeaseTimeToLiveRequest, PbLeaseTimeToLiveResponse, PbMember, PbMemberListRequest, PbMemberListResponse, PbPutRequest, PbPutResponse, PbRangeRequest, PbRangeResponse, PbResponseHeader, PbResponseOp, PbStatusRequest, PbStatusResponse, PbTxnOpRequest as Operation, PbTxnOpResponse as Response, PbTxnRequest, PbTxnRequestOp, PbTxnResponse};
+use etcd_client::proto::{
+    PbAlarmMember, PbAlarmRequest, PbAlarmResponse, PbCompactionRequest, PbCompactionResponse,
+    PbDeleteRequest, PbDeleteResponse, PbLeaseGrantRequest, PbLeaseGrantResponse,
+    PbLeaseKeepAliveRequest, PbLeaseKeepAliveResponse, PbLeaseLeasesRequest, PbLeaseLeasesResponse,
+    PbLeaseRevokeRequest, PbLeaseRevokeResponse, PbLeaseTimeToLiveRequest,
+    PbLeaseTimeToLiveResponse, PbMember, PbMemberListRequest, PbMemberListResponse, PbPutRequest,
+    PbPutResponse, PbRangeRequest, PbRangeResponse, PbResponseHeader, PbResponseOp,
+    PbStatusRequest, PbStatusResponse, PbTxnOpRequest as Operation, PbTxnOpResponse as Response,
+    PbTxnRequest, PbTxnRequestOp, PbTxnResponse,
+};
 use etcd_client::{AlarmAction, AlarmType};
 use prost::Message;
-use ringwright::replication::{ReplicatedNode, NotReady, WithStorage, Replica};
+use ringwright::replication::{NotReady, Replica, ReplicatedNode, WithStorage};
 use tonic::Status;
 
 use crate::error::unavailable;
@@ -155,11 +164,7 @@ impl Member {
 
     /// Lists the peers. Only the members that are present have a URL for clients.
     pub async fn members(&self, _: PbMemberListRequest) -> Answer<PbMemberListResponse> {
-        let all = self
-            .node
-            .watch_peers()
-            .borrow()
-            .clone();
+        let all = self.node.watch_peers().borrow().clone();
         let member = |(id, address): (&u32, &String)| PbMember {
             id: (*id).into(),
             name: id.to_string(),

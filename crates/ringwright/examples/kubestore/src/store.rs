@@ -12,7 +12,10 @@ use std::time::Duration;
 
 use etcd_client::proto::{PbKeyValue, PbResponseOp, PbTxnRequestOp};
 use prost::Message;
-use redb::{Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction};
+use redb::{
+    Database, Durability, ReadTransaction, ReadableDatabase, ReadableTable, ReadableTableMetadata,
+    TableDefinition, WriteTransaction,
+};
 use ringwright::replication::{Checkpoint, Storage};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ringwright::replication::{ReplicatedNode, ApplyError, OldSnapshot, CampaignError, Replica, StateMachine};
+use ringwright::replication::{ApplyError, CampaignError, OldSnapshot, Replica, ReplicatedNode, StateMachine};
 use serde::{Deserialize, Serialize};
 
 /// The replicated state.

@@ -13,8 +13,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post, put};
 use lockd::{Command, Denied, Locks, report, wait_for_lock};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use ringwright::replication::{ReplicatedNode, ApplyError, Replica};
 use ringwright::Node;
+use ringwright::replication::{ApplyError, Replica, ReplicatedNode};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 

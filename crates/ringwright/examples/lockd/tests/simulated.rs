@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use lockd::{Command, Locks, report, wait_for_lock};
-use ringwright::replication::{ApplyError, Replica};
 use ringwright::Node;
+use ringwright::replication::{ApplyError, Replica};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
 
@@ -45,7 +45,13 @@ async fn client(locks: &Replica<Locks>, grants: &Grants) {
 
 async fn instance(me: u32, grants: Grants) -> turmoil::Result {
     let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
-    let node = Node::builder(me).replication().peers(peers).key([7; 32]).store("/data").start().await?;
+    let node = Node::builder(me)
+        .replication()
+        .peers(peers)
+        .key([7; 32])
+        .store("/data")
+        .start()
+        .await?;
     let locks = node.replica("locks", Locks::default()).await?;
     tokio::select! {
         biased;

@@ -1,6 +1,8 @@
-//! [`ReplicatedNode::shards`], which spreads a program's shards or other work items over the nodes so that each item has at most one owner.
+//! [`ReplicatedNode::shards`], which spreads a program's shards or other work items over the nodes
+//! so that each item has at most one owner.
 //!
-//! The registry decides the owners. This module encodes the items, and returns a [`OwnerGuard`] for each item that this node gets.
+//! The registry decides the owners. This module encodes the items, and returns a [`OwnerGuard`] for
+//! each item that this node gets.
 
 use std::collections::BTreeMap;
 use std::future::IntoFuture;
@@ -21,7 +23,8 @@ use crate::replication::{ReplicatedNode, ShardsError};
 /// The maximum length of an encoded item, in bytes.
 const KEY_MAX: usize = 255;
 
-/// The settings of an assignment; see [`ReplicatedNode::shards`]. Await this value to make the node a candidate for the items.
+/// The settings of an assignment; see [`ReplicatedNode::shards`]. Await this value to make the node
+/// a candidate for the items.
 #[must_use]
 #[derive(Debug)]
 pub struct ShardsBuilder<T> {
@@ -85,8 +88,8 @@ impl ReplicatedNode {
 }
 
 impl<T: Serialize> ShardsBuilder<T> {
-    /// Sets how long the program may take to drop an item's guards after [`OwnerGuard::ending`] has returned. After that, the item is taken
-    /// away anyway. Default: 1 s.
+    /// Sets how long the program may take to drop an item's guards after [`OwnerGuard::ending`] has
+    /// returned. After that, the item is taken away anyway. Default: 1 s.
     pub fn grace(mut self, time: Duration) -> Self {
         self.grace = time.min(Duration::from_hours(1 << 20));
         self
@@ -134,7 +137,8 @@ impl<T: Serialize + Send + 'static> IntoFuture for ShardsBuilder<T> {
 /// This node's share of some items; see [`ReplicatedNode::shards`].
 ///
 /// The node stops being a candidate when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The
-/// handles are the clones of this value, the results of other calls of `shards` with the same name, and their [`OwnerGuard`]s.
+/// handles are the clones of this value, the results of other calls of `shards` with the same name,
+/// and their [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
 pub struct Shards<T> {

@@ -18,8 +18,8 @@ const CANDIDACIES_MAX: usize = 1024;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Candidacies(Arc<Mutex<VecMap<String, Weak<CandidacyHandle>>>>);
 
-/// A candidacy of this node. Each `Candidacy`, `Shards` and `OwnerGuard` has a reference to it, and it is withdrawn when the last
-/// reference is dropped.
+/// A candidacy of this node. Each `Candidacy`, `Shards` and `OwnerGuard` has a reference to it, and
+/// it is withdrawn when the last reference is dropped.
 #[derive(Debug)]
 pub(super) struct CandidacyHandle {
     /// The node, which keeps running while the candidacy exists.

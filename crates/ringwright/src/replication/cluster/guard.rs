@@ -1,5 +1,5 @@
-//! [`OwnerGuard`], which a program holds while its node is a leader or owns a shard. It carries the fencing token, and tells the program
-//! when to stop.
+//! [`OwnerGuard`], which a program holds while its node is a leader or owns a shard. It carries the
+//! fencing token, and tells the program when to stop.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ pub(super) enum Phase {
     Lost,
 }
 
-/// This node's ownership of a leadership or an item. Each of the program's [`OwnerGuard`]s is a receiver of `phase`, so the node can tell
-/// when the last guard is dropped.
+/// This node's ownership of a leadership or an item. Each of the program's [`OwnerGuard`]s is a
+/// receiver of `phase`, so the node can tell when the last guard is dropped.
 #[derive(Debug)]
 pub(super) struct Ownership {
     /// The name of the leadership or assignment in the registry.
@@ -87,12 +87,15 @@ impl Ownership {
 ///
 /// Keep the guard while you work. When the item is to move to another node, that node starts once all clones of the guard have been
 /// dropped, or once the grace period is over. Dropping a guard at any other time changes nothing, as long as the program keeps its
-/// [`Candidacy`](crate::replication::Candidacy) or [`Shards`](crate::replication::Shards). A guard alone also keeps the node a candidate.
+/// [`Candidacy`](crate::replication::Candidacy) or [`Shards`](crate::replication::Shards). A guard
+/// alone also keeps the node a candidate.
 ///
-/// A process may be paused just after [`OwnerGuard::is_valid`] has returned true. So a system that must never accept a late write has to
-/// check the [fencing token](OwnerGuard::token), as [`Apply::guard`](crate::replication::Apply::guard) does.
+/// A process may be paused just after [`OwnerGuard::is_valid`] has returned true. So a system that
+/// must never accept a late write has to check the [fencing token](OwnerGuard::token), as
+/// [`Apply::guard`](crate::replication::Apply::guard) does.
 ///
-/// [`ReplicatedNode::campaign`](crate::replication::ReplicatedNode::campaign) and [`ReplicatedNode::shards`](crate::replication::ReplicatedNode::shards) have examples.
+/// [`ReplicatedNode::campaign`](crate::replication::ReplicatedNode::campaign) and
+/// [`ReplicatedNode::shards`](crate::replication::ReplicatedNode::shards) have examples.
 #[derive(Clone, Debug)]
 pub struct OwnerGuard {
     /// The ownership that this guard stands for.
@@ -107,8 +110,8 @@ impl OwnerGuard {
     /// Returns the fencing token, which is higher than the token of every earlier ownership in this cluster.
     ///
     /// Tokens start at the number of microseconds since 1970, so they keep rising even after all disks were lost, unless a clock was wrong.
-    /// After a [restore](crate::replication::replica::ReplicaBuilder::restore), they are higher than the tokens of the backup's cluster, whatever the
-    /// clocks say.
+    /// After a [restore](crate::replication::replica::ReplicaBuilder::restore), they are higher
+    /// than the tokens of the backup's cluster, whatever the clocks say.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.ownership.fence.token

@@ -1,4 +1,5 @@
-//! Leader election: [`ReplicatedNode::campaign`] makes this node a candidate, and [`ReplicatedNode::watch_leader`] only watches who leads.
+//! Leader election: [`ReplicatedNode::campaign`] makes this node a candidate, and
+//! [`ReplicatedNode::watch_leader`] only watches who leads.
 //!
 //! In the registry, a leadership is an assignment with a single item.
 
@@ -32,7 +33,8 @@ pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, InvalidNam
 /// This node's candidacy for a leadership; see [`ReplicatedNode::campaign`], which has an example.
 ///
 /// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
-/// clones of this value, the results of other calls of `campaign` with the same name, and their [`OwnerGuard`]s.
+/// clones of this value, the results of other calls of `campaign` with the same name, and their
+/// [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
 pub struct Candidacy {
@@ -98,7 +100,8 @@ impl Candidacy {
     ///
     /// # Errors
     ///
-    /// [`HandOverRefusal::NotLeader`], [`HandOverRefusal::NoCandidate`]; [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
+    /// [`HandOverRefusal::NotLeader`], [`HandOverRefusal::NoCandidate`];
+    /// [`ClusterError::Unavailable`] or [`ClusterError::Unknown`] without a majority.
     pub async fn hand_over(
         &self,
         to: impl Into<NodeId>,
@@ -143,7 +146,8 @@ pub struct Leader {
 
 impl Leader {
     /// Returns the leader's node id and fencing token as this node last knew them; `None` if there is no leader, or this node isn't
-    /// quorate. Use it to redirect clients to the leader. Only a [`OwnerGuard`] gives the right to act as the leader.
+    /// quorate. Use it to redirect clients to the leader. Only a [`OwnerGuard`] gives the right to
+    /// act as the leader.
     #[must_use]
     pub fn now(&self) -> Option<Owner> {
         self.registry

@@ -1,7 +1,9 @@
-//! The program's API for the cluster above the ring: its agreed list of peers, its members, leaders and shards.
+//! The program's API for the cluster above the ring: its agreed list of peers, its members, leaders
+//! and shards.
 //!
-//! The sans-IO node keeps the [`Registry`], which is the replicated state behind all of these, and renews this process's lease. This module
-//! has the program's handles, and the `Publisher`, through which the event loop updates them.
+//! The sans-IO node keeps the [`Registry`], which is the replicated state behind all of these, and
+//! renews this process's lease. This module has the program's handles, and the `Publisher`, through
+//! which the event loop updates them.
 
 mod assignment;
 mod candidacy;
@@ -50,7 +52,8 @@ const NAME: &str = "ringwright.cluster";
 /// The state behind a [`ReplicatedNode`]'s methods for peers, leaders and shards.
 #[derive(Debug)]
 pub(crate) struct Handle {
-    /// The replica that holds the registry. Commands that change peers or hand over a leadership go to it.
+    /// The replica that holds the registry. Commands that change peers or hand over a leadership go
+    /// to it.
     pub(crate) registry: replica::Handle,
     /// The program's leaderships and assignments.
     candidacies: Candidacies,
@@ -69,7 +72,8 @@ pub(crate) async fn prepare(
     replica::prepare(Box::new(state), NAME, directory, None).await
 }
 
-/// Starts the registry's replica and the peer directory on a node. The caller has to start the heartbeats, on the program's runtime.
+/// Starts the registry's replica and the peer directory on a node. The caller has to start the
+/// heartbeats, on the program's runtime.
 pub(super) fn start(
     node: Node,
     name: String,
@@ -79,9 +83,9 @@ pub(super) fn start(
     peers: Option<(AgreedPeers, mpsc::Receiver<Infallible>)>,
 ) -> ReplicatedNode {
     let (coordination, requests) = mpsc::unbounded_channel();
-    let (publisher, published) = Publisher::new(&node.runtime, coordination.clone());
+    let (sender, published) = Publisher::new(&node.runtime, coordination.clone());
     node.runtime
-        .attach(Box::new(Coordination::new(requests, publisher)));
+        .attach(Box::new(Coordination::new(requests, sender)));
     let (queue, voters) = (coordination.clone(), profile.listed.clone());
     let parts = prepared.into_parts(node.runtime.me().0, queue, None, voters, replica::TIMEOUT);
     let Parts {

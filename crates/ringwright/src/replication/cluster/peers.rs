@@ -1,5 +1,5 @@
-//! The methods of [`ReplicatedNode`] that manage the cluster's nodes: founding a cluster, watching its members, adding and removing peers, and
-//! changing the key.
+//! The methods of [`ReplicatedNode`] that manage the cluster's nodes: founding a cluster, watching
+//! its members, adding and removing peers, and changing the key.
 //!
 //! Changes of the peers are commands to the replicated registry.
 
@@ -28,7 +28,8 @@ use crate::replication::{
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Withdraws the request to found the cluster when [`ReplicatedNode::bootstrap`] returns or its future is dropped.
+/// Withdraws the request to found the cluster when [`ReplicatedNode::bootstrap`] returns or its
+/// future is dropped.
 struct FoundingRequest<'a>(&'a ReplicatedNode);
 
 impl Drop for FoundingRequest<'_> {
@@ -40,7 +41,8 @@ impl Drop for FoundingRequest<'_> {
 impl ReplicatedNode {
     /// Founds a new cluster of the peers in this node's list, all of which must be running with empty directories.
     ///
-    /// This call is needed for nodes with [`Builder::bootstrap_on_request`](crate::Builder::bootstrap_on_request), and for a node that
+    /// This call is needed for nodes with
+    /// [`Builder::bootstrap_on_request`](crate::Builder::bootstrap_on_request), and for a node that
     /// [stores](crate::Builder::store) its state and lists only itself.
     ///
     /// Call it once, on one node, when an operator asks for it. **Never call it at each start**: after the loss of a disk, that could found
@@ -50,8 +52,9 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`BootstrapRefusal::AlreadyBootstrapped`] if this node belongs to a cluster, or has discovered one meanwhile. [`ClusterError::Unknown`] after a
-    /// minute, with the peers that are missing.
+    /// [`BootstrapRefusal::AlreadyBootstrapped`] if this node belongs to a cluster, or has
+    /// discovered one meanwhile. [`ClusterError::Unknown`] after a minute, with the peers that are
+    /// missing.
     pub async fn bootstrap(&self) -> Result<(), ClusterError<BootstrapRefusal>> {
         let cluster = &self.cluster;
         let has_cluster = self.runtime.query(|core| {
@@ -122,10 +125,11 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`PeerRefusal::InvalidPeer`] if the address is invalid or has the wrong IP version; [`PeerRefusal::AddressTaken`];
-    /// [`PeerRefusal::NotInNodelist`]; [`PeerRefusal::Outgrown`] if nodes that could found a cluster by themselves would no longer be a majority.
-    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters don't confirm the change within 5 s, or if
-    /// the replicas haven't applied it after a minute.
+    /// [`PeerRefusal::InvalidPeer`] if the address is invalid or has the wrong IP version;
+    /// [`PeerRefusal::AddressTaken`]; [`PeerRefusal::NotInNodelist`]; [`PeerRefusal::Outgrown`] if
+    /// nodes that could found a cluster by themselves would no longer be a majority.
+    /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters
+    /// don't confirm the change within 5 s, or if the replicas haven't applied it after a minute.
     pub async fn add_peer(
         &self,
         id: impl Into<NodeId>,
@@ -180,9 +184,9 @@ impl ReplicatedNode {
     /// # Errors
     ///
     /// [`PeerRefusal::Needed`] unless, within 5 s, a majority of the other voters is
-    /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica. [`PeerRefusal::OnlyCopy`] if
-    /// a replica that this node hasn't declared needs the peer's disk. Otherwise as
-    /// [`ReplicatedNode::add_peer`].
+    /// [healthy](crate::replication::replica::Status::healthy_voters) in every replica.
+    /// [`PeerRefusal::OnlyCopy`] if a replica that this node hasn't declared needs the peer's disk.
+    /// Otherwise as [`ReplicatedNode::add_peer`].
     pub async fn remove_peer(
         &self,
         id: impl Into<NodeId>,
@@ -282,7 +286,8 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. The new peer stays if the old peer can't be removed.
+    /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. The new peer stays if
+    /// the old peer can't be removed.
     pub async fn replace_peer(
         &self,
         old: impl Into<NodeId>,
@@ -349,8 +354,8 @@ impl ReplicatedNode {
     }
 
     /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
-    /// and refuse the old key, when all voters and all other members have the new key. [`Peers::other_keys`] lists the nodes that are
-    /// still missing.
+    /// and refuse the old key, when all voters and all other members have the new key.
+    /// [`Peers::other_keys`] lists the nodes that are still missing.
     ///
     /// Until then, a later call replaces an earlier call, and a call with the old key rolls the change back. If the node may restart before
     /// the change is complete, pass the old key to [`Builder::previous_key`](crate::Builder::previous_key).

@@ -1,5 +1,5 @@
-//! [`ReplicatedNode::recover`], the one call by which an operator lets a cluster go on without disks that it
-//! needs.
+//! [`ReplicatedNode::recover`], the one call by which an operator lets a cluster go on without
+//! disks that it needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,10 +32,11 @@ impl ReplicatedNode {
     ///
     /// * If the cluster has no majority, these nodes become its only peers.
     /// * Each declared replica without a majority goes on from the most complete log that is
-    ///   present, or from its [backup](crate::replication::replica::ReplicaBuilder::restore) if no node has a log.
-    ///   It begins a new [epoch](crate::replication::replica::Status::epoch).
+    ///   present, or from its [backup](crate::replication::replica::ReplicaBuilder::restore) if no
+    ///   node has a log. It begins a new [epoch](crate::replication::replica::Status::epoch).
     /// * A replica that isn't declared stops waiting for the disks of absent nodes, and for this
-    ///   node's [earlier disk](crate::replication::ReadinessError::NeedsEarlierDisk). Its files are kept.
+    ///   node's [earlier disk](crate::replication::ReadinessError::NeedsEarlierDisk). Its files are
+    ///   kept.
     ///
     /// A cluster whose directories were all copied or moved needs this call too.
     ///
@@ -45,11 +46,11 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// [`RecoverRefusal::HasMajority`] if there is nothing to do; [`RecoverRefusal::NoData`] if a replica would
-    /// go on empty; [`RecoverRefusal::Absent`], [`RecoverRefusal::Unnamed`] or [`RecoverRefusal::NoVoter`] unless
-    /// `nodes` are exactly the present nodes. [`ClusterError::Unavailable`] if a replica doesn't
-    /// know yet whether it has lost its majority, and [`ClusterError::Unknown`] if a step isn't
-    /// complete after 5 s.
+    /// [`RecoverRefusal::HasMajority`] if there is nothing to do; [`RecoverRefusal::NoData`] if a
+    /// replica would go on empty; [`RecoverRefusal::Absent`], [`RecoverRefusal::Unnamed`] or
+    /// [`RecoverRefusal::NoVoter`] unless `nodes` are exactly the present nodes.
+    /// [`ClusterError::Unavailable`] if a replica doesn't know yet whether it has lost its
+    /// majority, and [`ClusterError::Unknown`] if a step isn't complete after 5 s.
     pub async fn recover(
         &self,
         nodes: impl IntoIterator<Item = impl Into<NodeId>>,
@@ -149,8 +150,8 @@ impl ReplicatedNode {
         }
         let absent = &lost - present;
         if !absent.is_empty() {
-            // Earlier steps may have taken effect, so a change of the peers that comes between is no
-            // refusal of the whole call.
+            // Earlier steps may have taken effect, so a change of the peers that comes between is
+            // no refusal of the whole call.
             let result = self.change_peers(PeerChange::GiveUpDisks(absent)).await;
             result.map_err(|error| {
                 error.map_refusal(|_| ClusterError::Unknown(Waiting::default()))

@@ -1,15 +1,18 @@
-//! [`Peers`], the summary of the cluster that a program can watch. The `Publisher` derives it from the coordinator's view.
+//! [`Peers`], the summary of the cluster that a program can watch. The `Publisher` derives it from
+//! the coordinator's view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::unstable::coordination::View;
 
-/// The agreed peers of a cluster and their state, as one of them sees them; see [`ReplicatedNode::watch_peers`](crate::replication::ReplicatedNode::watch_peers).
+/// The agreed peers of a cluster and their state, as one of them sees them; see
+/// [`ReplicatedNode::watch_peers`](crate::replication::ReplicatedNode::watch_peers).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Peers {
     /// True if a majority of the voters is present and has agreed on the cluster's state. Leaders, shards and replicas need a majority,
-    /// whatever the rules for quorum are. The value stays as it is while the membership is changing.
+    /// whatever the rules for quorum are. The value stays as it is while the membership is
+    /// changing.
     pub has_majority: bool,
     /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
     /// until a majority has stored it.
@@ -19,7 +22,8 @@ pub struct Peers {
     /// The peers that vote. A peer is only listed while it has the data of every stored replica
     /// that this node has declared.
     pub voters: BTreeSet<u32>,
-    /// The present nodes whose newest key differs from this node's. A [change of the key](crate::replication::ReplicatedNode::change_key) waits for them.
+    /// The present nodes whose newest key differs from this node's. A [change of the
+    /// key](crate::replication::ReplicatedNode::change_key) waits for them.
     pub other_keys: BTreeSet<u32>,
 }
 

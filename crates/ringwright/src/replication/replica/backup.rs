@@ -1,5 +1,6 @@
 //! Writes the files of [`Replica::backup`](super::Replica::backup), and reads them for
-//! [`ReplicaBuilder::restore`](super::ReplicaBuilder::restore). [`ringwright_replica::format::backup`] describes the bytes.
+//! [`ReplicaBuilder::restore`](super::ReplicaBuilder::restore).
+//! [`ringwright_replica::format::backup`] describes the bytes.
 
 use std::io::{self, BufReader, Write};
 use std::path::Path;

@@ -24,7 +24,8 @@ pub struct Change<Command, Reply> {
     pub index: u64,
     /// The command's [agreed time](super::StateMachine::set_time).
     pub time: Duration,
-    /// The command. It may come from any node, or from the state's [timer](super::StateMachine::timer).
+    /// The command. It may come from any node, or from the state's
+    /// [timer](super::StateMachine::timer).
     pub command: Command,
     /// The reply to the command.
     pub reply: Reply,

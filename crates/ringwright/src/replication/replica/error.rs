@@ -1,4 +1,5 @@
-//! The errors of opening a replica ([`OpenError`]), of commands ([`ApplyError`]), of reads ([`ReadError`]), and of following its changes ([`ChangesError`]).
+//! The errors of opening a replica ([`OpenError`]), of commands ([`ApplyError`]), of reads
+//! ([`ReadError`]), and of following its changes ([`ChangesError`]).
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -51,7 +52,8 @@ pub enum OpenError {
     /// The stored state can't be loaded as this type.
     #[error("cannot load the stored state: {0}")]
     State(io::Error),
-    /// The initial state can't be encoded and decoded again: see [`StateMachine`](super::StateMachine).
+    /// The initial state can't be encoded and decoded again: see
+    /// [`StateMachine`](super::StateMachine).
     #[error("the state's type cannot be encoded and decoded again")]
     Unencodable,
     /// The log in this file was permanently excluded from the voters in an earlier run.
@@ -104,7 +106,8 @@ pub enum ApplyError {
     /// The command was applied by an earlier call with this request id, but this node no longer has the reply.
     #[error("the command was applied by an earlier attempt, but its reply is forgotten")]
     ReplyForgotten,
-    /// The command can't be encoded and decoded again: see [`StateMachine`](super::StateMachine). It was not applied.
+    /// The command can't be encoded and decoded again: see [`StateMachine`](super::StateMachine).
+    /// It was not applied.
     #[error("the command cannot be encoded and decoded again: nothing was changed")]
     UnencodableCommand,
     /// The command was applied, but its reply can't be encoded and decoded again.

@@ -137,7 +137,8 @@ impl PreparedReplica {
         }
     }
 
-    /// Splits the replica into its parts. A replica of the `program` has an id, and gets a task that owns its state.
+    /// Splits the replica into its parts. A replica of the `program` has an id, and gets a task
+    /// that owns its state.
     pub(crate) fn into_parts(
         self,
         me: u32,
@@ -150,10 +151,8 @@ impl PreparedReplica {
         let (name, opened) = (self.name, self.opened);
         let history = watch::Sender::new(History::new(opened.index(), self.history_bytes));
         let config = opened.config(me, voters);
-        let (id, meters) = (
-            program.map_or(ReplicaId::REGISTRY, |(_, id)| id),
-            Arc::default(),
-        );
+        let id = program.map_or(ReplicaId::REGISTRY, |(_, id)| id);
+        let meters = Arc::default();
         let mailbox = Mailbox { id, queue, meters };
         let (callers, changes) = (Callers::default(), watch::Sender::default());
         let handle = Handle {

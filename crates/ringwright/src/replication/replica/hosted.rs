@@ -46,7 +46,8 @@ enum Call {
 /// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
 #[derive(Default)]
 struct GatheredRequests {
-    /// The encoded commands. A command with a guard or a request id comes with the condition under which it may be applied.
+    /// The encoded commands. A command with a guard or a request id comes with the condition under
+    /// which it may be applied.
     commands: Vec<(Vec<u8>, Option<Condition>)>,
     /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,
@@ -170,7 +171,7 @@ impl HostedReplica {
         let is_wrong = || core.replica(id).is_some_and(Replica::has_wrong_state);
         match message {
             Message::Read(query) | Message::Peek(query) if is_wrong() => {
-                query(Err(ReadError::WrongState))
+                query(Err(ReadError::WrongState));
             }
             Message::Command(.., caller) if is_wrong() => {
                 // The reply would come from the wrong state. The caller may be gone.
@@ -187,7 +188,7 @@ impl HostedReplica {
                 let _ = caller.reply.map(|it| it.send(Err(ApplyError::Overloaded)));
             }
             Message::Barrier(reply) => {
-                tell(ReplicaInput::Read(self.add_call(Call::Barrier(reply))))
+                tell(ReplicaInput::Read(self.add_call(Call::Barrier(reply))));
             }
             Message::Compare => tell(ReplicaInput::Compare),
             Message::Command(payload, condition, caller) => {
@@ -520,7 +521,7 @@ impl HostedReplica {
         match (self.calls.remove(&call), result) {
             (Some(Call::Operator(reply)), result) => drop(reply.send(result)),
             (Some(Call::Barrier(reply)), result) => {
-                drop(reply.send(result.map(drop).map_err(|_| unavailable)))
+                drop(reply.send(result.map(drop).map_err(|_| unavailable)));
             }
             (Some(Call::Queries(queries, _)), Err(_)) => {
                 for query in queries {

@@ -1,8 +1,8 @@
 //! Replicated state: a state machine that is the same on every node, and that loses no acknowledged command while a majority of the disks
 //! survives.
 //!
-//! Implement [`StateMachine`] for a type in memory, or [`Storage`] for a database of your own. Then open a [`Replica`] with [`ReplicatedNode::replica`],
-//! which has an example.
+//! Implement [`StateMachine`] for a type in memory, or [`Storage`] for a database of your own. Then
+//! open a [`Replica`] with [`ReplicatedNode::replica`], which has an example.
 
 mod apply;
 mod backup;
@@ -63,7 +63,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// The default of [`ReplicaBuilder::history`].
 const HISTORY_BYTES: usize = 4 << 20;
 
-/// The settings of a replica; see [`ReplicatedNode::replica`]. Await this value to start the replica.
+/// The settings of a replica; see [`ReplicatedNode::replica`]. Await this value to start the
+/// replica.
 #[must_use]
 #[derive(Debug)]
 pub struct ReplicaBuilder<S> {
@@ -150,8 +151,9 @@ impl ReplicatedNode {
     /// # }
     /// ```
     ///
-    /// `state` is a [`StateMachine`], or a [`Storage`] wrapped in [`WithStorage`]. Its value only matters when the replica is first created, which
-    /// needs a majority of the voters: one node's initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
+    /// `state` is a [`StateMachine`], or a [`Storage`] wrapped in [`WithStorage`]. Its value only
+    /// matters when the replica is first created, which needs a majority of the voters: one node's
+    /// initial state then becomes the state of all nodes. `docs/embedding/replicas.md` describes
     /// the guarantees and their cost.
     ///
     /// The state lives on the tokio runtime that awaits this call. Cancel safe: if the future is
@@ -234,8 +236,8 @@ impl<S: Machine> IntoFuture for ReplicaBuilder<S> {
     }
 }
 
-/// A handle to this node's replica; see [`ReplicatedNode::replica`], which has an example. Clones refer to
-/// the same replica, which runs until its node ends, even without a handle.
+/// A handle to this node's replica; see [`ReplicatedNode::replica`], which has an example. Clones
+/// refer to the same replica, which runs until its node ends, even without a handle.
 pub struct Replica<S: Machine>(Arc<Handle>, PhantomData<fn() -> S>);
 
 impl<S: Machine> Clone for Replica<S> {
@@ -272,7 +274,8 @@ impl<S: Machine> Replica<S> {
         Apply::new(&self.0, command)
     }
 
-    /// Returns a new id for [`Apply::request_id`]. This costs as much as a [read](Replica::read). Cancel safe.
+    /// Returns a new id for [`Apply::request_id`]. This costs as much as a [read](Replica::read).
+    /// Cancel safe.
     ///
     /// # Errors
     ///
@@ -316,8 +319,9 @@ impl<S: Machine> Replica<S> {
     /// Returns a reader of the commands after the index `after`, with their replies, in order and without gaps. An index means the same
     /// on all nodes, so a reader may continue on another node. The index may also lie ahead of this node's copy.
     ///
-    /// Each node keeps the [latest changes](ReplicaBuilder::history) in memory. A slow reader delays nothing: it gets
-    /// [`ChangesError::Behind`] instead. The reader doesn't keep the node running.
+    /// Each node keeps the [latest changes](ReplicaBuilder::history) in memory. A slow reader
+    /// delays nothing: it gets [`ChangesError::Behind`] instead. The reader doesn't keep the node
+    /// running.
     #[must_use]
     pub fn changes(&self, after: u64) -> Changes<S> {
         Changes::new(self.0.history.clone(), after)
@@ -343,8 +347,9 @@ impl<S: Machine> Replica<S> {
         Recovery(&self.0)
     }
 
-    /// Writes the state to a file for [`ReplicaBuilder::restore`], without stopping commands. The backup has every command that was
-    /// acknowledged before the call, on any node, and names its cluster and its replica. Returns the index of its last command.
+    /// Writes the state to a file for [`ReplicaBuilder::restore`], without stopping commands. The
+    /// backup has every command that was acknowledged before the call, on any node, and names its
+    /// cluster and its replica. Returns the index of its last command.
     ///
     /// If the future is dropped, the file may still be written; it is either complete or absent.
     ///
@@ -365,8 +370,8 @@ impl<S: Machine> Replica<S> {
         self.0.status().await
     }
 
-    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus. [`ReplicatedNode::metrics`] covers all replicas
-    /// on one page. Cancel safe.
+    /// Returns the [status](Replica::status) and the latencies in the text format of Prometheus.
+    /// [`ReplicatedNode::metrics`] covers all replicas on one page. Cancel safe.
     ///
     /// # Errors
     /// If the replica has ended.

@@ -14,19 +14,21 @@ use crate::replication::{ClusterError, SkipRefusal};
 pub struct Recovery<'a>(pub(super) &'a Handle);
 
 impl Recovery<'_> {
-    /// Gives up the command with this index, at which `apply` has panicked, so that all replicas go on with the next command.
-    /// [`Status::stall`] has the index. Call this on one of the nodes that have panicked.
+    /// Gives up the command with this index, at which `apply` has panicked, so that all replicas go
+    /// on with the next command. [`Status::stall`] has the index. Call this on one of the nodes
+    /// that have panicked.
     ///
-    /// **An earlier release of the program may have applied and acknowledged that command.** If so, go back to that release instead. A
-    /// stopped node that has applied the command loses its state when it returns, and keeps its files under other names.
+    /// **An earlier release of the program may have applied and acknowledged that command.** If so,
+    /// go back to that release instead. A stopped node that has applied the command loses its state
+    /// when it returns, and keeps its files under other names.
     ///
     /// If the future is dropped, the command may still be skipped.
     ///
     /// # Errors
     ///
-    /// [`ClusterError::Refused`] if this node hasn't panicked at that command, or knows of a running node that has applied it.
-    /// [`ClusterError::Unknown`] if no majority of the voters has panicked there in time. The request is then withdrawn, but may have
-    /// arrived.
+    /// [`ClusterError::Refused`] if this node hasn't panicked at that command, or knows of a
+    /// running node that has applied it. [`ClusterError::Unknown`] if no majority of the voters has
+    /// panicked there in time. The request is then withdrawn, but may have arrived.
     pub async fn skip(&self, index: u64) -> Result<(), ClusterError<SkipRefusal>> {
         self.0.skip(index).await.map_err(|error| {
             error.map_refusal(|refusal| match refusal {

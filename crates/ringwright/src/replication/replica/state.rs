@@ -1,5 +1,5 @@
-//! The traits that a program implements to have its state replicated: [`StateMachine`] for a value in memory, and [`Storage`] for a database of
-//! its own.
+//! The traits that a program implements to have its state replicated: [`StateMachine`] for a value
+//! in memory, and [`Storage`] for a database of its own.
 //!
 //! The rest of the module hides the difference between the two, and the state's type, from the code that runs a replica.
 
@@ -25,7 +25,8 @@ use super::{codec, digest};
 /// with it: such a command or initial state is refused, and such a later state isn't compacted.
 ///
 /// To change commands in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes support them.
-/// A node that can't decode a command stops its replica, and keeps its log. To change the state, see [`StateMachine::VERSION`].
+/// A node that can't decode a command stops its replica, and keeps its log. To change the state,
+/// see [`StateMachine::VERSION`].
 pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// The type of the commands that change the state.
     type Command: Serialize + DeserializeOwned + Send;
@@ -33,15 +34,17 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     type Reply: Serialize + DeserializeOwned + Send;
 
     /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
-    /// versions in [`StateMachine::migrate`]. Raise it too if a command gets another meaning: see [`StateMachine::set_version`].
+    /// versions in [`StateMachine::migrate`]. Raise it too if a command gets another meaning: see
+    /// [`StateMachine::set_version`].
     ///
     /// A new version comes into force at one index, once all voters and members run it. Until then, the files keep the earlier version, and
     /// each node can go back to the earlier release.
     const VERSION: u32 = 0;
 
-    /// Applies a command. The result must depend only on the state, the command and the [agreed time](StateMachine::set_time), and not on a
-    /// clock, on randomness or on the node. The method must change nothing but the state, because commands are applied again after a
-    /// restart, and to a copy of the state for each snapshot.
+    /// Applies a command. The result must depend only on the state, the command and the [agreed
+    /// time](StateMachine::set_time), and not on a clock, on randomness or on the node. The method
+    /// must change nothing but the state, because commands are applied again after a restart, and
+    /// to a copy of the state for each snapshot.
     ///
     /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's thread and this node's copy, but neither
     /// the node nor the other replicas.
@@ -50,20 +53,24 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// [skipped](super::Recovery::skip). So return errors in the reply.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
-    /// Receives the *agreed time* just before each call of [`StateMachine::apply`]. Keep it in a field if `apply` needs it. Default: ignores it.
+    /// Receives the *agreed time* just before each call of [`StateMachine::apply`]. Keep it in a
+    /// field if `apply` needs it. Default: ignores it.
     ///
     /// The agreed time of a command is the same on all replicas, and never goes back. It counts from about the replica's creation, and is
     /// not the time of day. It never runs fast: `now + ttl` is only reached once `ttl` has passed since the command was issued, whatever
     /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while all nodes are down.
     fn set_time(&mut self, _now: Duration) {}
 
-    /// Receives the version that is in force just before each call of [`StateMachine::apply`]. Default: ignores it.
+    /// Receives the version that is in force just before each call of [`StateMachine::apply`].
+    /// Default: ignores it.
     ///
-    /// While that version is below [`StateMachine::VERSION`], other nodes apply the same command with the earlier release, and may already have
-    /// answered it. So `apply` has to give the command its earlier meaning.
+    /// While that version is below [`StateMachine::VERSION`], other nodes apply the same command
+    /// with the earlier release, and may already have answered it. So `apply` has to give the
+    /// command its earlier meaning.
     fn set_version(&mut self, _version: u32) {}
 
-    /// Receives the [epoch](super::Status::epoch) just before each call of [`StateMachine::apply`]. Default: ignores it.
+    /// Receives the [epoch](super::Status::epoch) just before each call of [`StateMachine::apply`].
+    /// Default: ignores it.
     ///
     /// A restore or a recovery may undo acknowledged commands, and then the epoch rises above the
     /// index of each of them. So a counter that each command raises at most once never repeats a
@@ -115,8 +122,8 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
-    /// Converts a state that was stored with an earlier [`StateMachine::VERSION`]. Like `apply`, this must be deterministic. It may run several
-    /// times.
+    /// Converts a state that was stored with an earlier [`StateMachine::VERSION`]. Like `apply`,
+    /// this must be deterministic. It may run several times.
     ///
     /// ```
     /// # use serde::{Deserialize, Serialize};
@@ -224,11 +231,13 @@ pub trait Storage: Send + 'static {
     /// second, while the other replicas go on.
     fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
 
-    /// Receives the agreed time just before each call of [`Storage::apply`]; see [`StateMachine::set_time`]. Default: ignores it.
+    /// Receives the agreed time just before each call of [`Storage::apply`]; see
+    /// [`StateMachine::set_time`]. Default: ignores it.
     fn set_time(&mut self, _now: Duration) {}
 
-    /// Receives the version that is in force just before each call of [`Storage::apply`]; see [`StateMachine::set_version`]. Change the store's
-    /// schema in the first `apply` under a new version, and not at the start of the program. Default: ignores it.
+    /// Receives the version that is in force just before each call of [`Storage::apply`]; see
+    /// [`StateMachine::set_version`]. Change the store's schema in the first `apply` under a new
+    /// version, and not at the start of the program. Default: ignores it.
     fn set_version(&mut self, _version: u32) {}
 
     /// Returns the version of the bytes that a checkpoint would write now. Default: [`Storage::VERSION`].
@@ -239,20 +248,24 @@ pub trait Storage: Send + 'static {
         Self::VERSION
     }
 
-    /// Receives the epoch just before each call of [`Storage::apply`]; see [`StateMachine::set_epoch`]. Default: ignores it.
+    /// Receives the epoch just before each call of [`Storage::apply`]; see
+    /// [`StateMachine::set_epoch`]. Default: ignores it.
     fn set_epoch(&mut self, _epoch: u64) {}
 
-    /// Returns when the store wants to be woken next, and the command to apply then; see [`StateMachine::timer`]. Default: `None`.
+    /// Returns when the store wants to be woken next, and the command to apply then; see
+    /// [`StateMachine::timer`]. Default: `None`.
     fn timer(&self) -> Option<(Duration, Self::Command)> {
         None
     }
 
     /// Returns the reply that [`Storage::apply`] gave to the command with this index, if the store has kept it. Default: `None`.
     ///
-    /// Only [`Apply::request_id`](super::Apply::request_id) needs this. After a restart, the replica asks for the replies to the
-    /// commands that the store has, but the replica's last snapshot doesn't. Without them, a retry of such a command fails with
-    /// [`ReplyForgotten`](super::ApplyError::ReplyForgotten) on this node. Store each reply atomically with its command. Keeping the
-    /// replies since the third latest [persisted](Checkpoint::persist) checkpoint is enough unless snapshots fail.
+    /// Only [`Apply::request_id`](super::Apply::request_id) needs this. After a restart, the
+    /// replica asks for the replies to the commands that the store has, but the replica's last
+    /// snapshot doesn't. Without them, a retry of such a command fails with
+    /// [`ReplyForgotten`](super::ApplyError::ReplyForgotten) on this node. Store each reply
+    /// atomically with its command. Keeping the replies since the third latest
+    /// [persisted](Checkpoint::persist) checkpoint is enough unless snapshots fail.
     ///
     /// # Errors
     ///
@@ -314,7 +327,8 @@ pub trait Checkpoint: Send + 'static {
     }
 }
 
-/// Wraps a [`Storage`], so that it can be passed to [`ReplicatedNode::replica`](crate::replication::ReplicatedNode::replica).
+/// Wraps a [`Storage`], so that it can be passed to
+/// [`ReplicatedNode::replica`](crate::replication::ReplicatedNode::replica).
 #[derive(Debug)]
 pub struct WithStorage<S>(pub S);
 
@@ -348,7 +362,8 @@ mod sealed {
     impl<S: super::Storage> Sealed for super::WithStorage<S> {}
 }
 
-/// Anything that can be replicated. It is implemented for every [`StateMachine`], and for [`WithStorage`], and is sealed.
+/// Anything that can be replicated. It is implemented for every [`StateMachine`], and for
+/// [`WithStorage`], and is sealed.
 pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     /// The type of the commands.
     type Command: Serialize + DeserializeOwned + Send;
