@@ -165,14 +165,13 @@ impl Node {
     /// // A cluster of one node. For more nodes, list them all, and start each with its own id.
     /// let peers = [(1, "127.0.0.1:7400")];
     /// # let peers = [(1, std::net::UdpSocket::bind("127.0.0.1:0")?.local_addr()?)];
-    /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes
-    /// instead").start().await?;
+    /// let node = ringwright::Node::builder(1).peers(peers).key(b"use 32 random bytes instead").start().await?;
     ///
     /// let mut chat = node.join_group("chat").await?;
     /// chat.send("hello").await?;
-    /// let joined = chat.recv().await?; // The first event is the membership that includes this
-    /// process. let message = chat.recv().await?; assert!(matches!(message,
-    /// ringwright::group::Event::Message { payload, .. } if payload == "hello"));
+    /// let joined = chat.recv().await?; // The first event is the membership that includes this process.
+    /// let message = chat.recv().await?;
+    /// assert!(matches!(message, ringwright::group::Event::Message { payload, .. } if payload == "hello"));
     /// node.shutdown().await;
     /// # Ok(())
     /// # }

@@ -5,8 +5,8 @@
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
 //! let peer = Conf::read("/etc/corosync/corosync.conf", 1).await?.start()?;
-//! let mut chat = peer.node().join_group("chat").await?; // programs on corosync's libcpg can join
-//! this group too chat.send("hello").await?;
+//! let mut chat = peer.node().join_group("chat").await?; // programs on corosync's libcpg can join this group too
+//! chat.send("hello").await?;
 //! # Ok(())
 //! # }
 //! ```

@@ -34,9 +34,9 @@ const OPEN_PAUSE: Pause = Pause {
 /// for me in 1..=3 {
 ///     hosts.add(&mut sim, &format!("n{me}"), move || async move {
 ///         let peers = (1..=3).map(|id| (id, format!("n{id}:7400")));
-///         let node = ringwright::Node::builder(me).peers(peers).key([7;
-///         32]).store("/var/lib/app").replication().start().await?;
-///         node.campaign("indexer").await?.elected().await?; std::future::pending().await
+///         let node = ringwright::Node::builder(me).peers(peers).key([7; 32]).store("/var/lib/app").replication().start().await?;
+///         node.campaign("indexer").await?.elected().await?;
+///         std::future::pending().await
 ///     });
 /// }
 /// sim.partition("n1", "n2");

@@ -56,11 +56,17 @@ fn load_matches_crmsh() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("cib.xml");
     std::fs::write(&file, EMPTY).unwrap();
-    run(&["cib", "load", "--force", "tests/crm/cluster.crm"], &file);
+    run(
+        &["cib", "load", "--force", "tests/commands/crm/cluster.crm"],
+        &file,
+    );
     let made = std::fs::read_to_string(&file).unwrap();
     let theirs = elements(include_str!("crm/cluster.xml"));
     assert_eq!(changes(&theirs, &elements(&made)), "");
-    run(&["cib", "load", "--force", "tests/crm/cluster.crm"], &file);
+    run(
+        &["cib", "load", "--force", "tests/commands/crm/cluster.crm"],
+        &file,
+    );
     let again = std::fs::read_to_string(&file).unwrap();
     assert_eq!(changes(&elements(&made), &elements(&again)), "");
 }
@@ -69,7 +75,7 @@ fn load_matches_crmsh() {
 fn show_matches_crmsh() {
     let shown = run(
         &["cib", "show", "--crm"],
-        Path::new("tests/crm/cluster.xml"),
+        Path::new("tests/commands/crm/cluster.xml"),
     );
     let theirs = statements(include_str!("crm/shown.txt"));
     assert_eq!(changes(&theirs, &statements(&shown)), "");

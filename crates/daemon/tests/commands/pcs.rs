@@ -25,7 +25,7 @@ const EMPTY: &str = "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3
 
 /// Files of commands, each followed by the diff of the configuration that pcs makes, or by `refused`.
 /// The commands of a file run one after another on the same configuration.
-const RECORDED: &str = "tests/pcs/lines";
+const RECORDED: &str = "tests/commands/pcs/lines";
 
 /// Marks a command that pcs accepts and ringwright refuses, as it would have no effect or an unintended one.
 const STRICTER: &str = "! ";
@@ -265,7 +265,7 @@ fn long_recordings_match_pcs() {
 #[test]
 fn the_file_option_may_come_first() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_ringwright"));
-    let words = "-f tests/pcs/constraints.xml constraint colocation";
+    let words = "-f tests/commands/pcs/constraints.xml constraint colocation";
     let output = command.args(words.split(' ')).output().unwrap();
     let output = String::from_utf8(output.stdout).unwrap();
     assert!(
@@ -293,7 +293,7 @@ fn configurations_are_formatted_like_pcs() {
         ),
     ];
     for (name, lines, theirs) in cases {
-        let file = PathBuf::from(format!("tests/pcs/{name}.xml"));
+        let file = PathBuf::from(format!("tests/commands/pcs/{name}.xml"));
         let output = lines.iter().map(|line| {
             let output = run(env!("CARGO_BIN_EXE_ringwright"), &file, line);
             String::from_utf8(output.stdout).unwrap()

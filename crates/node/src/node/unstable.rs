@@ -66,12 +66,6 @@ impl Node {
         }
     }
 
-    /// Makes a node from [`Node::new`] return [`Output::Unstable`](crate::Output::Unstable), so
-    /// that a simulation can check its ring.
-    pub fn show_effects(&mut self) {
-        self.shows_effects = true;
-    }
-
     /// Returns the requests that the stack has accepted since the last call, with their times.
     pub fn take_recorded(&mut self) -> impl Iterator<Item = (Instant, Request)> {
         self.recorded

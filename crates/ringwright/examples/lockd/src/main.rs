@@ -118,8 +118,8 @@ fn clients() -> Router<Service> {
 
 fn operators() -> Router<Service> {
     let bootstrap = async |app: App| app.node.bootstrap().await.map_err(failed);
-    let add = async |app: App, Path(id), address: String| app.node.add_peer(id, address).await.map_err(failed);
-    let remove = async |app: App, Path(id)| app.node.remove_peer(id).await.map_err(failed);
+    let add = async |app: App, Path(id): Path<u32>, address: String| app.node.add_peer(id, address).await.map_err(failed);
+    let remove = async |app: App, Path(id): Path<u32>| app.node.remove_peer(id).await.map_err(failed);
     let key = async |app: App, key: Bytes| app.node.change_key(key).await.map_err(failed);
     let backup = async |app: App| -> Answer {
         let path = app.store.join("backup");
