@@ -1,5 +1,8 @@
 //! **Internal to ringwright: any release may change it.**
 //!
+//! This crate has the two types that the ring and the replicas share, so that neither depends on the
+//! other: [`NodeId`] and [`VecMap`].
+//!
 //! [`VecMap`] is a sorted map in a vector. It has the order, the methods and the encoding of a `BTreeMap`, as far as ringwright uses them.
 //!
 //! A node has about fifty maps of different types, most of them with one entry for each node. A `BTreeMap` compiles to 10 to 30 KB for each
@@ -17,6 +20,7 @@ extern crate std;
 
 #[cfg(feature = "serde")]
 mod encoding;
+mod id;
 #[cfg(test)]
 mod tests;
 
@@ -24,6 +28,8 @@ use alloc::vec::{self, Vec};
 use core::borrow::Borrow;
 use core::ops::{Bound, Index, RangeBounds};
 use core::{fmt, slice};
+
+pub use id::NodeId;
 
 /// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like `BTreeMap`'s method of the same name.
 #[derive(Clone, PartialEq, Eq, Hash)]
