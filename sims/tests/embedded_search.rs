@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::Node;
+use ringwright::NodeId;
 use ringwright::replication::{OpenError, Replica, ReplicatedNode};
 use ringwright_turmoil::{FaultKind, Roster, Search, Trial, shutdown_signal};
 use tokio::time::{sleep, timeout};
@@ -164,11 +165,11 @@ impl Program {
             let (names, known) = (self.roster.names(), members.borrow().clone());
             let new = names
                 .iter()
-                .find(|it| !known.addresses.contains_key(&id(it)));
+                .find(|it| !known.addresses.contains_key(&NodeId(id(it))));
             let old = known
                 .addresses
                 .keys()
-                .find(|peer| names.iter().all(|it| id(it) != **peer));
+                .find(|peer| names.iter().all(|it| id(it) != peer.0));
             let is_quorate = node.watch_members().borrow().is_quorate;
             // It tries again after an error.
             let _ = match (new, old) {

@@ -63,7 +63,7 @@ pub enum StartError {
     OtherFormat(u32),
     /// The stored state belongs to the node with this id.
     #[error("the stored state belongs to node {0}")]
-    OtherNode(u32),
+    OtherNode(NodeId),
 }
 
 impl StartError {

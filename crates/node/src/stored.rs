@@ -105,7 +105,7 @@ impl StoredState {
         }
         let node = u32::from_le_bytes(take(&mut bytes)?);
         if node != me {
-            return Err(StartError::OtherNode(node));
+            return Err(StartError::OtherNode(node.into()));
         }
         Ok(Self {
             ring_seq: u64::from_le_bytes(take(&mut bytes)?),
@@ -136,7 +136,7 @@ mod tests {
         assert_eq!(StoredState::decode(2, &bytes), Ok(state));
         assert_eq!(
             StoredState::decode(3, &bytes),
-            Err(StartError::OtherNode(2))
+            Err(StartError::OtherNode(2.into()))
         );
         for index in 0..bytes.len() {
             let mut flipped = bytes.clone();

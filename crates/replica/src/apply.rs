@@ -103,7 +103,7 @@ impl Effect {
     pub(crate) fn command(&self) -> CommandExcerpt {
         CommandExcerpt {
             index: self.index,
-            node: self.node,
+            node: self.node.into(),
             start: self.start[..self.len.into()].into(),
         }
     }

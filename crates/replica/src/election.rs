@@ -11,7 +11,7 @@ use core::cmp::Reverse;
 use core::fmt;
 use core::time::Duration;
 
-use ringwright_map::VecMap;
+use ringwright_map::{NodeId, VecMap};
 
 use crate::Config;
 use crate::format::message::Consent;
@@ -35,11 +35,11 @@ pub enum UnavailabilityReason {
     /// The cluster has as many replicas as it can record.
     TooMany,
     /// The replica doesn't exist yet, and the given node lacks the backup that it was told to restore, or has a store with other data.
-    NoBackup(u32),
+    NoBackup(NodeId),
     /// At the first start, the given node is configured with other voters than this node.
-    Disagrees(u32),
+    Disagrees(NodeId),
     /// Too few voters answer, and the given node has the log of another cluster: from another first start, or from a clone.
-    Unrelated(u32),
+    Unrelated(NodeId),
     /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
     TooDamaged,
     /// The cluster knows that the replica has been stored, but no voter has a log of it. An operator has to decide.
@@ -51,7 +51,7 @@ impl fmt::Display for UnavailabilityReason {
         match self {
             Self::NoMajority => f.write_str("no majority of the voters answers with a sound log"),
             Self::FirstStart => f.write_str("the first start needs all voters; if this node replaces another, stop the old node"),
-            Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `Node::found` once"),
+            Self::NotFounded => f.write_str("this node knows of no cluster: if it is the first start, call `bootstrap` once"),
             Self::NotCreated => f.write_str("the cluster hasn't agreed to create this replica yet"),
             Self::TooMany => f.write_str("the cluster has had 4096 replicas, and can record no more"),
             Self::NoBackup(node) => write!(f, "node {node} can't restore its backup: the file is missing, or the store isn't empty"),
@@ -221,10 +221,11 @@ impl<'a> Election<'a> {
             return Ok(Mandate::Majority);
         }
         if !is_complete {
-            return Err(self.unrelated.map_or(
-                UnavailabilityReason::NoMajority,
-                UnavailabilityReason::Unrelated,
-            ));
+            return Err(self
+                .unrelated
+                .map_or(UnavailabilityReason::NoMajority, |node| {
+                    UnavailabilityReason::Unrelated(NodeId(node))
+                }));
         }
         // The most complete log may be an old copy, or belong to a machine that was removed long
         // ago. Only an operator can know that no better log exists. A log in memory can't come
@@ -255,7 +256,7 @@ impl<'a> Election<'a> {
         let nodes = self.best.voters.nodes();
         let present = || self.present_hellos(&nodes);
         if let Some((node, _)) = present().find(|(_, it)| it.voters.nodes() != nodes) {
-            return Err(UnavailabilityReason::Disagrees(node));
+            return Err(UnavailabilityReason::Disagrees(NodeId(node)));
         }
         // Without a record of the creation, a majority may propose one. Otherwise all voters are needed, since an absent voter may have a
         // log.
@@ -285,7 +286,7 @@ impl<'a> Election<'a> {
             .any(|(_, it)| it.consent == Consent::Requested);
         present.try_for_each(|(node, hello)| match hello.consent {
             Consent::Listening => Err(UnavailabilityReason::FirstStart),
-            Consent::NoBackup => Err(UnavailabilityReason::NoBackup(node)),
+            Consent::NoBackup => Err(UnavailabilityReason::NoBackup(NodeId(node))),
             Consent::OnRequest if !is_requested => Err(UnavailabilityReason::NotFounded),
             Consent::OnRequest | Consent::Given | Consent::Requested => Ok(()),
         })

@@ -72,7 +72,7 @@ pub use format::stored::{
 pub use founding::Creation;
 pub use output::{ArchivePart, CommandExcerpt, Output, Part, Stop};
 pub use peers::{Packet, Peers};
-pub use replica::{Backup, Compaction, NotReady, Replica, Status};
+pub use replica::{Backup, Compaction, NotReady, Replica, Status, node_ids};
 pub use requests::ParseRequestIdError;
 pub use stream::COMMAND_BYTES_MAX;
 pub use voter::Identity;

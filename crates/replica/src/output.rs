@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 use core::fmt;
 
 use bytes::Bytes;
+use ringwright_map::NodeId;
 
 #[cfg(doc)]
 use crate::Replica;
@@ -132,7 +133,7 @@ pub struct CommandExcerpt {
     /// The command's index among all commands, from 1.
     pub index: u64,
     /// The node that issued the command; 0 if only the index is known.
-    pub node: u32,
+    pub node: NodeId,
     /// The command's first bytes.
     pub start: Vec<u8>,
 }
@@ -140,7 +141,7 @@ pub struct CommandExcerpt {
 impl fmt::Display for CommandExcerpt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { index, node, start } = self;
-        if *node == 0 && start.is_empty() {
+        if node.0 == 0 && start.is_empty() {
             return write!(f, "command {index}");
         }
         write!(

@@ -5,6 +5,7 @@ use std::sync::{Mutex, mpsc};
 use std::time::Duration;
 
 use ringwright::Node;
+use ringwright::NodeId;
 use ringwright::replication::{ApplyError, OpenError, Replica, ReplicatedNode, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -153,8 +154,7 @@ async fn commands_fail_without_a_majority() {
         replica.read(|_| 0).await.unwrap_err().into(),
         replica.read_local(|_| 0).await.unwrap_err().into(),
     ] {
-        let is_named =
-            matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].into()));
+        let is_named = matches!(&error, ApplyError::Unavailable(it) if it.nodes.is_superset(&[2, 3].map(NodeId).into()));
         assert!(is_named && error.to_string().ends_with("2, 3"), "{error}");
     }
     let again = open().in_memory().await;

@@ -402,7 +402,7 @@ impl World {
             return false;
         };
         let status = self.hosts[1].coordinator.status(LEDGER);
-        self.rings == [0; 4] && status.is_some_and(|it| it.serves && it.sequencer != Some(1))
+        self.rings == [0; 4] && status.is_some_and(|it| it.serves && it.sequencer != Some(1.into()))
     }
 
     /// Returns true if a command of the spare machine has been acknowledged.

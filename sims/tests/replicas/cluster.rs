@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     ApplyError, Candidacy, ClusterError, PeerRefusal, Peers, Replicated, Shards,
 };
@@ -104,11 +105,11 @@ fn what_cannot_work_is_refused() {
         node.bootstrap().await.unwrap();
         assert!(matches!(
             node.add_peer(2, "n1").await,
-            Err(ClusterError::Refused(PeerRefusal::AddressTaken(1)))
+            Err(ClusterError::Refused(PeerRefusal::AddressTaken(NodeId(1))))
         ));
         assert!(matches!(
             node.remove_peer(1).await,
-            Err(ClusterError::Refused(PeerRefusal::Needed(1)))
+            Err(ClusterError::Refused(PeerRefusal::Needed(NodeId(1))))
         ));
         assert!(node.shards("shards", [1, 1]).await.is_err());
     });
@@ -141,8 +142,13 @@ fn a_cluster_grows_by_agreement_and_not_by_restarts() {
     let shards = [1, 2, 3, 4, 5].map(|id| assign(&mut lab, id));
     let owned = |lab: &mut Lab| [1, 2, 3, 4, 5].map(|id| lab.shards(id, &shards[id as usize - 1]));
     lab.until(|lab| owned(lab).map(|it| it.len()) == [16, 16, 16, 0, 0]);
-    lab.until(|lab| lab.members(5).present.get(&1).is_some_and(|it| it == b"n1"));
-    assert_eq!(lab.members(5).voters, [1, 2, 3].into());
+    lab.until(|lab| {
+        lab.members(5)
+            .present
+            .get(&NodeId(1))
+            .is_some_and(|it| it == b"n1")
+    });
+    assert_eq!(lab.members(5).voters, [1, 2, 3].map(NodeId).into());
 
     let before = owned(&mut lab);
     lab.on(1, async |node| node.add_peer(4, "n4").await.unwrap());
@@ -183,7 +189,7 @@ fn a_node_that_was_away_meets_the_peers_that_have_replaced_the_others() {
     lab.builders.borrow_mut().insert(1, moved);
     lab.reboot(1);
     let first = lab.open(1, List::default());
-    lab.until(|lab| lab.read(&first).is_ok() && lab.members(4).addresses[&1] == "n1:7400");
+    lab.until(|lab| lab.read(&first).is_ok() && lab.members(4).addresses[&NodeId(1)] == "n1:7400");
     lab.sim.crash("n2");
     assert_eq!(lab.add(&first, "b"), Ok(2));
 }
@@ -240,7 +246,7 @@ fn the_key_changes_while_commands_go_on() {
         lab.on(1, async move |node| node.change_key(key).await.unwrap());
     }
     lab.add(&lists[0], "b").unwrap();
-    lab.until(|lab| lab.members(1).other_keys == [2, 3].into());
+    lab.until(|lab| lab.members(1).other_keys == [2, 3].map(NodeId).into());
     lab.on(2, async |node| node.change_key([8; 32]).await.unwrap());
     let restart = |lab: &mut Lab, builder| {
         lab.builders.borrow_mut().insert(3, builder);

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine, WithStorage,
 };
@@ -19,7 +20,7 @@ fn with_damaged_sequencer(
     let mut all = [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())));
     lab.add(&all[0], "a").unwrap();
     lab.pass(Duration::from_secs(11));
-    let at = lab.status(&all[0]).sequencer.unwrap() as usize - 1;
+    let at = lab.status(&all[0]).sequencer.unwrap().0 as usize - 1;
     databases[at].damage();
     all.rotate_left(at);
     all
@@ -77,7 +78,7 @@ fn an_outvoted_node_answers_nothing_owns_nothing_and_counts_as_no_healthy_voter(
         assert_eq!(errors, [const { Err(ApplyError::WrongState) }; 3]);
         assert_eq!(
             lab.remove_peer(good.0, third.0),
-            Err(PeerRefusal::Needed(third.0).into())
+            Err(PeerRefusal::Needed(NodeId(third.0)).into())
         );
         lab.reboot(bad.0);
         bad = lab.open(bad.0, WithStorage(databases[bad.0 as usize - 1].clone()));

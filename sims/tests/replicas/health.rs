@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
@@ -278,18 +279,26 @@ fn a_node_gets_no_leadership_before_it_has_the_state() {
 #[test]
 fn a_drained_node_hands_over_its_leadership_and_its_sequencers_role() {
     let mut cluster = Scraped::new();
-    let id = cluster.lab.status(&cluster.replicas[0]).sequencer.unwrap();
+    let id = cluster
+        .lab
+        .status(&cluster.replicas[0])
+        .sequencer
+        .unwrap()
+        .0;
     let candidacy = cluster.lab.lead(id);
     cluster.lab.pass(SECOND);
     cluster.lab.on(id, async |node| node.drain().await).unwrap();
     assert!(!cluster.lab.leads(id, &candidacy));
     assert_eq!(cluster.readiness(id), Err(ReadinessError::Drained));
     cluster.write(id, 1, 1);
-    assert_ne!(cluster.lab.status(&cluster.replicas[0]).sequencer, Some(id));
+    assert_ne!(
+        cluster.lab.status(&cluster.replicas[0]).sequencer,
+        Some(NodeId(id))
+    );
     let other = id % 3 + 1;
     assert_eq!(
         cluster.lab.remove_peer(id, other),
-        Err(PeerRefusal::Needed(other).into())
+        Err(PeerRefusal::Needed(NodeId(other)).into())
     );
     cluster.lab.on(id, async |node| node.undrain().await);
     cluster.lab.pass(SECOND);
@@ -341,7 +350,10 @@ fn stalled_nodes_keep_a_bounded_log_and_catch_up_by_a_snapshot() {
         let (first, megabyte) = (&good[0], "x".repeat(1 << 20));
         lab.add(first, "boom").unwrap();
         lab.until(|lab| lab.status(&buggy[0]).stall.is_some());
-        assert_eq!(lab.remove_peer(1, 1), Err(PeerRefusal::Needed(1).into()));
+        assert_eq!(
+            lab.remove_peer(1, 1),
+            Err(PeerRefusal::Needed(NodeId(1)).into())
+        );
         for _ in 0..66 {
             lab.add(first, &megabyte).unwrap();
             assert!(lab.status(&buggy[0]).log_bytes < 64 << 20);
@@ -364,7 +376,12 @@ fn each_fault_fires_an_alert() {
 
     let mut cluster = Scraped::new();
     for _ in 0..4 {
-        let id = cluster.lab.status(&cluster.replicas[0]).sequencer.unwrap();
+        let id = cluster
+            .lab
+            .status(&cluster.replicas[0])
+            .sequencer
+            .unwrap()
+            .0;
         cluster.lab.hosts.pause(&name(id));
         cluster.write(id % 3 + 1, 1, 1);
         cluster.lab.hosts.resume(&name(id));

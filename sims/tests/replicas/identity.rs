@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     ApplyError, BootstrapRefusal, CampaignError, PeerRefusal, RecoverRefusal, UnavailabilityReason,
 };
@@ -167,7 +168,7 @@ fn a_removed_machine_does_not_revive_voters_that_lack_their_volumes() {
         let _removed = lab.open_with(3, List::default(), |it| it);
         lab.pass(SECOND * 20);
         assert_eq!(lab.read(&lists[0]).ok().map(|list| list.len()), expected);
-        let refusal = expected.map_or(RecoverRefusal::Unnamed([3].into()), |_| {
+        let refusal = expected.map_or(RecoverRefusal::Unnamed([3].map(NodeId).into()), |_| {
             RecoverRefusal::HasMajority
         });
         assert_eq!(lab.recover(1, [1, 2, 4]), Err(refusal.into()));
@@ -183,7 +184,7 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
         node.add_peer(5, "n5").await.unwrap();
         assert_eq!(
             node.add_peer(6, "n6").await,
-            Err(PeerRefusal::Outgrown(1).into())
+            Err(PeerRefusal::Outgrown(NodeId(1)).into())
         );
     });
     for id in 1..=3 {

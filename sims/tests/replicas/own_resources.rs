@@ -275,7 +275,7 @@ fn an_upgrade_adds_a_resource_and_restarts_nothing() {
     let added = lab.on(1, async |node| node.add_peer(4, "n4").await);
     assert_eq!(
         added,
-        Err(ClusterError::Refused(PeerRefusal::NotInNodelist(4)))
+        Err(ClusterError::Refused(PeerRefusal::NotInNodelist(NodeId(4))))
     );
 }
 

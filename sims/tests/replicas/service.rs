@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::io;
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     ApplyError, ClusterError, LogCondition, OldSnapshot, OpenError, ReadError, RecoverRefusal,
     ReplicatedNode, SkipRefusal, StateMachine, UnavailabilityReason,
@@ -83,7 +84,7 @@ fn a_command_with_different_effects_is_named() {
         .unwrap()
         .differences;
     assert_eq!(
-        differences[&3].to_string(),
+        differences[&NodeId(3)].to_string(),
         r#"command 2 from node 2 ("\x06random")"#
     );
 }
@@ -108,7 +109,7 @@ fn a_replica_that_panics_alone_waits_until_it_is_restarted() {
         lab.call(stalled[0], async |it| it.read_local(|it| it.0.len()).await),
         Ok(0)
     );
-    let past = others.iter().map(|it| it.0).collect();
+    let past = others.iter().map(|it| NodeId(it.0)).collect();
     assert_eq!(
         lab.skip(stalled[0], 1),
         Err(ClusterError::Refused(SkipRefusal::AppliedBy(past)))
@@ -308,7 +309,10 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
     let status = lab.call(first, async |it| it.status().await).unwrap();
     assert_eq!(
         (status.unavailability, status.awaited),
-        (Some(UnavailabilityReason::NoMajority), [2, 3].into())
+        (
+            Some(UnavailabilityReason::NoMajority),
+            [2, 3].map(NodeId).into()
+        )
     );
     let page = lab.call(first, async |it| it.metrics().await).unwrap();
     assert!(
@@ -321,7 +325,7 @@ fn a_survivor_goes_on_when_it_is_forced_and_shuts_the_others_out() {
     let recovered = lab.recover(1, [1]).unwrap();
     assert_eq!(
         (recovered.commands["list"], recovered.given_up),
-        (1, [2, 3].into())
+        (1, [2, 3].map(NodeId).into())
     );
     assert!(lab.status(first).epoch > 1 << 40);
     assert_eq!(lab.add(first, "b"), Ok(2));
@@ -352,7 +356,7 @@ fn a_recovery_soon_after_the_loss_covers_all_replicas() {
         let recovered = lab.recover(1, [1]).unwrap();
         assert!(recovered.commands.keys().eq(["idle", "list"]), "{delay:?}");
         lab.until(|lab| lab.readiness(1).is_ok());
-        assert_eq!(lab.members(1).voters, [1].into(), "{delay:?}");
+        assert_eq!(lab.members(1).voters, [1].map(NodeId).into(), "{delay:?}");
     }
 }
 

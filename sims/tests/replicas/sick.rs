@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{ReplicaBuilder, Waiting};
 use tokio::time::{Instant, sleep};
 
@@ -39,6 +40,7 @@ impl Lab {
         self.call(on, async |it| it.status().await)
             .unwrap()
             .sequencer
+            .map(u32::from)
     }
 
     /// Pauses and resumes a node in turn, for about `length` milliseconds.
@@ -230,7 +232,10 @@ fn a_node_that_is_cut_off_suspects_no_disk() {
     lab.pass(ms(300));
     let status = lab.call(&lists[2], async |it| it.status().await).unwrap();
     let waiting = Waiting::from(status);
-    assert_eq!((waiting.nodes, waiting.reachable.len()), ([1, 2].into(), 0));
+    assert_eq!(
+        (waiting.nodes, waiting.reachable.len()),
+        ([1, 2].map(NodeId).into(), 0)
+    );
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use ringwright::Builder;
+use ringwright::NodeId;
 use ringwright::replication::{ApplyError, Replicated, UnavailabilityReason};
 use ringwright_node::unstable::coordination::replica::format::backup::Manifest;
 use ringwright_runtime::host::Disk;
@@ -147,6 +148,6 @@ fn a_missing_backup_creates_no_empty_replica() {
     });
     let refused = lab.add(&lists[0], "a");
     assert!(
-        matches!(refused, Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NoBackup(1)))
+        matches!(refused, Err(ApplyError::Unavailable(it)) if it.unavailability == Some(UnavailabilityReason::NoBackup(NodeId(1))))
     );
 }

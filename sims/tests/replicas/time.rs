@@ -67,7 +67,7 @@ fn a_key_expires_on_time_and_with_one_command_although_the_sequencer_is_lost() {
     set(&mut lab, &keys[0], 30 * SECOND);
     lab.pass(19 * SECOND);
     let status = lab.call(&keys[0], async |it| it.status().await).unwrap();
-    let lost = status.sequencer.unwrap();
+    let lost = status.sequencer.unwrap().0;
     lab.sim.crash(name(lost));
     let other = &keys[lost as usize % 3];
     lab.pass(11 * SECOND);

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     ApplyError, ClusterError, OpenError, PeerRefusal, ReadinessError, RecoverRefusal,
     ReplicatedNode, UnavailabilityReason,
@@ -69,7 +70,10 @@ fn a_disk_that_an_undeclared_replica_needs_is_not_retired() {
 #[test]
 fn an_operator_gives_up_the_disk_that_an_undeclared_replica_needs() {
     let mut lab = with_two_wrong_directories();
-    assert_eq!(lab.recover(2, [1, 2, 3]).unwrap().given_up, [2].into());
+    assert_eq!(
+        lab.recover(2, [1, 2, 3]).unwrap().given_up,
+        [2].map(NodeId).into()
+    );
     lab.until(|lab| lab.readiness(2).is_ok() && lab.members(1).voters.len() == 3);
     assert!(lab.files(3).contains(&"log".into()));
 }
@@ -83,14 +87,17 @@ fn a_peer_that_an_undeclared_replica_needs_is_only_removed_after_a_recovery() {
     lab.sim.crash("n3");
     assert_eq!(
         lab.remove_peer(1, 2),
-        Err(PeerRefusal::OnlyCopy(2, "list".into()).into())
+        Err(PeerRefusal::OnlyCopy(NodeId(2), "list".into()).into())
     );
     assert_eq!(
         lab.recover(1, [1, 4]),
         Err(RecoverRefusal::HasMajority.into())
     );
     lab.sim.crash("n2");
-    assert_eq!(lab.recover(1, [1, 4]).unwrap().given_up, [2].into());
+    assert_eq!(
+        lab.recover(1, [1, 4]).unwrap().given_up,
+        [2].map(NodeId).into()
+    );
     lab.remove_peer(1, 2).unwrap();
 }
 
@@ -101,7 +108,7 @@ fn a_new_disk_is_no_voter_until_it_has_the_declared_replicas() {
     lab.add(first, "a").unwrap();
     lab.wipe(3);
     lab.pass(SECOND * 5);
-    assert_eq!(lab.members(1).voters, [1, 2].into());
+    assert_eq!(lab.members(1).voters, [1, 2].map(NodeId).into());
     lab.open(3, List::default());
     lab.until(|lab| lab.members(1).voters.len() == 3);
 }
@@ -114,7 +121,10 @@ fn a_peer_stays_while_the_disk_of_another_voter_is_full() {
     lab.hosts.disk("n2").set_full(true);
     lab.add(first, &"x".repeat(1 << 20)).unwrap();
     lab.pass(SECOND * 3);
-    assert_eq!(lab.remove_peer(1, 3), Err(PeerRefusal::Needed(3).into()));
+    assert_eq!(
+        lab.remove_peer(1, 3),
+        Err(PeerRefusal::Needed(NodeId(3)).into())
+    );
     assert_eq!(lab.add(first, "b"), Ok(3));
     lab.remove_peer(1, 2).unwrap();
 }
@@ -149,7 +159,7 @@ fn a_late_change_of_the_peers_undoes_no_later_decision() {
         lab.until_quorate(3, 3);
         lab.pass(SECOND);
         assert_eq!(
-            lab.members(1).addresses.contains_key(&4),
+            lab.members(1).addresses.contains_key(&NodeId(4)),
             !adds,
             "{millis} ms"
         );
@@ -170,7 +180,10 @@ fn a_peer_stays_if_another_voter_has_just_failed() {
             lab.sim.crash("n2");
         }
         let removed = lab.remove_peer(caller, 3);
-        assert_eq!(removed, Err(ClusterError::Refused(PeerRefusal::Needed(3))));
+        assert_eq!(
+            removed,
+            Err(ClusterError::Refused(PeerRefusal::Needed(NodeId(3))))
+        );
         assert_eq!(lab.add(&lists[0], "b"), Ok(2));
     }
 }

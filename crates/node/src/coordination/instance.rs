@@ -6,11 +6,12 @@ use alloc::string::String;
 use core::mem::replace;
 use core::time::Duration;
 
+use ringwright_map::NodeId;
 use ringwright_map::VecMap;
 use ringwright_replica::cluster::{Fitness, Registry};
 use ringwright_replica::{
     self as replica, Condition, Fence, NotReady, Owners, Packet, Peers, Replica,
-    UnavailabilityReason,
+    UnavailabilityReason, node_ids,
 };
 use ringwright_totem::GroupName;
 
@@ -331,7 +332,12 @@ impl ReplicaInstance {
         let voters = if self.id == ReplicaId::REGISTRY {
             nodes.clone()
         } else {
-            nodes & &(&status.members | &status.voters)
+            let known = &status.members | &status.voters;
+            nodes
+                .iter()
+                .copied()
+                .filter(|node| known.contains(&NodeId(*node)))
+                .collect()
         };
         self.check_present(&voters).map(|()| voters)
     }
@@ -350,6 +356,7 @@ impl ReplicaInstance {
 
     fn force(&mut self, now: Duration, call: u64, nodes: &BTreeSet<u32>) -> Result<(), Refusal> {
         let (voters, earlier) = (self.recovery_voters(nodes)?, self.replica.status().voters);
+        let earlier = earlier.into_iter().map(u32::from).collect();
         self.await_forced(now, call, voters.clone(), &earlier);
         self.replica.force(now, voters);
         Ok(())
@@ -477,7 +484,7 @@ impl ReplicaInstance {
             // The registry has to be told of the new voters first.
             None => {
                 self.id != ReplicaId::REGISTRY
-                    && (force.voters == status.voters || force.epoch != status.epoch)
+                    && (node_ids(&force.voters) == status.voters || force.epoch != status.epoch)
             }
         };
         for force in self.calls.forces.extract_if(.., is_done) {

@@ -26,6 +26,7 @@ use alloc::vec::Vec;
 use core::mem::take;
 use core::time::Duration;
 
+use ringwright_map::NodeId;
 use ringwright_map::VecMap;
 pub use ringwright_replica as replica;
 pub use ringwright_replica::cluster as registry;
@@ -548,9 +549,9 @@ impl Coordinator {
     /// unlike a node that is only stopped. Other voters only count if `answers` is true for them.
     pub fn can_do_without(
         &self,
-        node: u32,
+        node: NodeId,
         is_removed: bool,
-        answers: impl Fn(u32) -> bool,
+        answers: impl Fn(NodeId) -> bool,
     ) -> bool {
         let staying = self.view().map(|view| view.registry.staying_voters());
         self.replicas.values().all(|instance| {
@@ -560,7 +561,7 @@ impl Coordinator {
                 return true;
             }
             if is_removed {
-                let stays = |voter: &u32| staying.iter().any(|all| all.contains(voter));
+                let stays = |voter: &NodeId| staying.iter().any(|all| all.contains(&voter.0));
                 status.voters.retain(|voter| *voter != node && stays(voter));
             }
             status

@@ -60,7 +60,7 @@ impl RecentDigests {
     pub(super) fn excerpt(&self, index: u64) -> CommandExcerpt {
         let unknown = CommandExcerpt {
             index,
-            node: 0,
+            node: 0.into(),
             start: Vec::new(),
         };
         self.noted(index).map_or(unknown, Effect::command)

@@ -45,7 +45,7 @@ impl core::fmt::Display for NotReady {
             Self::WrongState => {
                 "this node's data are wrong: if another node has the right data, stop this node, \
                  move the replica's files and its store away but keep them, and start it again; \
-                 otherwise restore a backup, or `trust` this state"
+                 otherwise restore a backup, or call `trust_local_state`"
             }
             Self::Disk => "this node's disk is full, failing or very slow",
             Self::CatchingUp => "this node is catching up",

@@ -47,7 +47,7 @@ pub use health::NotReady;
 use monitoring::Monitor;
 use reads::Reads;
 use sequencing::Sequencer;
-pub use status::Status;
+pub use status::{Status, node_ids};
 use terms::Elector;
 use transition::Transition;
 use voters::VoterChanges;

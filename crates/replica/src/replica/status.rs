@@ -4,6 +4,8 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
 
+use ringwright_map::NodeId;
+
 use super::Replica;
 use super::health::NotReady;
 use crate::Failure;
@@ -24,17 +26,17 @@ pub struct Status {
     /// Why no term can begin; `None` during a term.
     pub unavailability: Option<UnavailabilityReason>,
     /// The nodes of which a majority must store a command.
-    pub voters: BTreeSet<u32>,
+    pub voters: BTreeSet<NodeId>,
     /// True if this node is a voter, and its vote belongs to this log. A new disk has to catch up before it gets the vote.
     pub has_vote: bool,
     /// The nodes that run a replica and are on this node's ring.
-    pub members: BTreeSet<u32>,
+    pub members: BTreeSet<NodeId>,
     /// The node that puts the commands in order; `None` between two terms.
-    pub sequencer: Option<u32>,
+    pub sequencer: Option<NodeId>,
     /// The voters that this replica is waiting for, to elect a sequencer or to commit an entry.
-    pub awaited: BTreeSet<u32>,
+    pub awaited: BTreeSet<NodeId>,
     /// The awaited voters that take no part in the search for a term: they don't answer, or follow a sequencer that this node can't reach.
-    pub silent: BTreeSet<u32>,
+    pub silent: BTreeSet<NodeId>,
     /// The index of the last entry that the state has.
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
@@ -52,7 +54,7 @@ pub struct Status {
     /// other nodes, and makes no backup.
     pub is_in_doubt: bool,
     /// For each voter and member, the number of entries that it hasn't stored in this term. Except on the sequencer, this may be 0.1 s old.
-    pub lag: BTreeMap<u32, u64>,
+    pub lag: BTreeMap<NodeId, u64>,
     /// Whether this log still has everything that it has acknowledged.
     pub log_condition: LogCondition,
     /// The size of the entries in memory, in bytes.
@@ -64,14 +66,14 @@ pub struct Status {
     /// The command that the replica can't apply, and why.
     pub stall: Option<(CommandExcerpt, Failure)>,
     /// The members on which a command has had another effect, with the first such command.
-    pub differences: BTreeMap<u32, CommandExcerpt>,
+    pub differences: BTreeMap<NodeId, CommandExcerpt>,
     /// The voters that are ready, and keep up with storing the term's entries. Draining and
     /// removing a node rely on these voters.
-    pub healthy_voters: BTreeSet<u32>,
+    pub healthy_voters: BTreeSet<NodeId>,
     /// For each member, the index of its state's last command. For other nodes, this is their last report that has arrived.
-    pub commands_by_node: BTreeMap<u32, u64>,
+    pub commands_by_node: BTreeMap<NodeId, u64>,
     /// For each member that is fetching a snapshot from this node, the bytes sent so far and the snapshot's size.
-    pub sending: BTreeMap<u32, (u64, u64)>,
+    pub sending: BTreeMap<NodeId, (u64, u64)>,
     /// The size of the old entries that this node keeps on disk for members that are catching up, in bytes.
     pub archive_bytes: u64,
     /// How often the sequencer's role has moved to another node since this replica was opened.
@@ -81,7 +83,7 @@ pub struct Status {
     /// The index of the last entry after which this node has compared its state; 0 before the first comparison.
     pub compared: u64,
     /// The digests of the members' states after that entry; `None` for a state that has no digest.
-    pub digests: BTreeMap<u32, Option<u64>>,
+    pub digests: BTreeMap<NodeId, Option<u64>>,
 }
 
 impl Status {
@@ -92,6 +94,19 @@ impl Status {
             .len()
             .checked_sub(self.voters.len() / 2 + 1)
     }
+}
+
+/// Converts the numbers of nodes, as the replicas' formats have them, to the ids of the promised API.
+#[must_use]
+pub fn node_ids(nodes: &BTreeSet<u32>) -> BTreeSet<NodeId> {
+    nodes.iter().copied().map(NodeId).collect()
+}
+
+fn by_id<T>(values: impl IntoIterator<Item = (u32, T)>) -> BTreeMap<NodeId, T> {
+    values
+        .into_iter()
+        .map(|(node, value)| (NodeId(node), value))
+        .collect()
 }
 
 impl Replica {
@@ -261,7 +276,10 @@ impl Replica {
 
     /// Returns the replica's present status.
     pub fn status(&self) -> Status {
-        let voters = self.shared.voters.nodes();
+        let (voters, members) = (
+            node_ids(&self.shared.voters.nodes()),
+            node_ids(&self.shared.members),
+        );
         let (me, not_ready) = (self.shared.config.me, self.not_ready());
         let (compared, digests) = self.comparisons.latest(me).unwrap_or_default();
         let reported = self
@@ -273,10 +291,10 @@ impl Replica {
             serves: not_ready.is_none(),
             not_ready,
             compared,
-            digests,
-            healthy_voters: self.health.healthy_voters(&self.shared, self.shared.now),
-            commands_by_node: reported.chain([(me, self.commands())]).collect(),
-            sending: self.donor.progress().collect(),
+            digests: by_id(digests),
+            healthy_voters: node_ids(&self.health.healthy_voters(&self.shared, self.shared.now)),
+            commands_by_node: by_id(reported.chain([(me, self.commands())])),
+            sending: by_id(self.donor.progress()),
             archive_bytes: self.donor.archive.file_bytes(),
             sequencer_changes: self.health.sequencer_changes,
             snapshots_fetched: self.catch_up.snapshots,
@@ -285,11 +303,15 @@ impl Replica {
                 .shared
                 .voters
                 .has_vote(self.shared.config.me, self.shared.disk),
-            members: self.shared.members.clone(),
-            awaited: &voters - &self.shared.members,
+            awaited: &voters - &members,
+            members,
             silent: BTreeSet::new(),
             voters,
-            sequencer: self.shared.following.as_ref().map(|it| it.sequencer),
+            sequencer: self
+                .shared
+                .following
+                .as_ref()
+                .map(|it| NodeId(it.sequencer)),
             applied: self.shared.progress.applied,
             committed: self.shared.progress.applied,
             commands: self.shared.progress.commands,
@@ -306,7 +328,7 @@ impl Replica {
                 .download()
                 .map(|(file, offset)| (offset, file.len)),
             stall: self.shared.progress.stall.clone(),
-            differences: self.digests.differences.clone().into_iter().collect(),
+            differences: by_id(self.digests.differences.clone()),
         };
         self.add_awaited(&mut status);
         status
@@ -314,38 +336,40 @@ impl Replica {
 
     /// Fills in whom the replica is waiting for, and how far the members lag.
     fn add_awaited(&self, status: &mut Status) {
+        let me = NodeId(self.shared.config.me);
         match (self.elector.ballot(), &self.shared.following) {
             (Some(ballot), _) => {
-                status.awaited = ballot.awaited();
+                status.awaited = node_ids(&ballot.awaited());
                 // Only the proposer learns who else has promised.
                 if ballot.promise.is_none() && self.shared.log.promised == ballot.proposal.term {
-                    status.awaited.remove(&self.shared.config.me);
+                    status.awaited.remove(&me);
                 }
             }
             (_, Some(following)) => {
                 let end = self.shared.tail.end().index;
-                let lag = |node: &u32| (*node, end.saturating_sub(following.stored_by(*node)));
-                status.lag = status.voters.union(&self.shared.members).map(lag).collect();
+                let lag = |node: &NodeId| (*node, end.saturating_sub(following.stored_by(node.0)));
+                status.lag = status.voters.union(&status.members).map(lag).collect();
                 status.committed = status.committed.max(following.commit_index);
-                let is_awaited = |node: &&u32| {
+                let is_awaited = |node: &&NodeId| {
                     following.majority_index < end
-                        && following.stored_by(**node) <= following.majority_index
+                        && following.stored_by(node.0) <= following.majority_index
                 };
                 status.awaited = status.voters.iter().filter(is_awaited).copied().collect();
                 if status.awaited.is_empty() && status.applied < status.committed {
-                    status.awaited.insert(self.shared.config.me);
+                    status.awaited.insert(me);
                 }
                 let is_waiting =
                     self.first_pending() <= self.last_command() || self.reads.has_barrier();
                 if status.awaited.is_empty() && is_waiting {
-                    status.awaited.insert(following.sequencer);
+                    status.awaited.insert(NodeId(following.sequencer));
                 }
             }
             (None, None) => {
                 if let Some(election) = self.elector.election(&self.shared) {
-                    status.voters = election.nodes();
-                    status.awaited = election.awaited();
-                    status.silent = &status.awaited - &self.elector.seeking_members(&self.shared);
+                    status.voters = node_ids(&election.nodes());
+                    status.awaited = node_ids(&election.awaited());
+                    status.silent =
+                        &status.awaited - &node_ids(&self.elector.seeking_members(&self.shared));
                 }
             }
         }

@@ -70,7 +70,7 @@ impl World {
                     self.afflict(at, limp, time) && time % PERIOD == 0 && !replaced.contains(&at);
                 let sequencer = || self.hosts[at].replica.as_ref()?.status().sequencer;
                 // Replacing the sequencer may delay calls once for each limping host.
-                if is_due && sequencer() == u32::try_from(at).ok() {
+                if is_due && sequencer().map(u32::from) == u32::try_from(at).ok() {
                     replaced.push(at);
                     exempt_until = time + REACTION;
                 }

@@ -191,8 +191,14 @@ fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
 fn no_term_begins_before_a_majority_has_stored_its_promise() {
     for seed in 0..30 {
         let mut world = running(seed);
-        let sequencer =
-            |world: &World, at: usize| world.hosts[at].replica.as_ref()?.status().sequencer;
+        let sequencer = |world: &World, at: usize| {
+            world.hosts[at]
+                .replica
+                .as_ref()?
+                .status()
+                .sequencer
+                .map(u32::from)
+        };
         let lost = sequencer(&world, 0).unwrap();
         let others = [1, 2].map(|step| (lost as usize + step) % 3);
         world.crash(lost as usize);

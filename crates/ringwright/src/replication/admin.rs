@@ -16,11 +16,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{Instrument, info};
 
-use crate::BuildError;
 use crate::replication::cluster::needed_disks;
 use crate::replication::error::list;
 use crate::replication::replica::{Remote, Status, log_path};
 use crate::replication::{LogCondition, ReadError, ReadinessError, ReplicatedNode};
+use crate::{BuildError, NodeId};
 
 /// The most clients that are served at the same time. Further clients wait.
 const CLIENTS_MAX: usize = 16;
@@ -188,7 +188,7 @@ async fn report(client: &mut Client, step: Step) {
 /// Drains the node. Fails if the other healthy voters of some replica are no majority.
 async fn drain(node: &ReplicatedNode) -> Step {
     node.drain().await.map_err(text)?;
-    let me = node.me().0;
+    let me = node.me();
     let confirmed = node.confirm_majority_without(me, false).await;
     confirmed.map_err(|why| format!("node {me} is drained, but don't stop it: {why}"))?;
     Ok(format!(
@@ -304,7 +304,7 @@ async fn compare(replica: Remote) -> Step {
         }
         sleep(PAUSE).await;
     };
-    let mut groups = BTreeMap::<_, BTreeSet<u32>>::new();
+    let mut groups = BTreeMap::<_, BTreeSet<NodeId>>::new();
     for (node, digest) in status
         .digests
         .into_iter()
@@ -401,7 +401,7 @@ async fn overview(node: &ReplicatedNode) -> Overview {
     }
     for replica in node.all_replicas() {
         let described = match replica.status().await {
-            Ok(status) => describe(node.me().0, &status),
+            Ok(status) => describe(node.me(), &status),
             Err(why) => Replica {
                 not_ready: Some(why.to_string()),
                 ..Replica::default()
@@ -415,8 +415,8 @@ async fn overview(node: &ReplicatedNode) -> Overview {
     overview
 }
 
-fn describe(me: u32, status: &Status) -> Replica {
-    let member = |node: &u32| Member {
+fn describe(me: NodeId, status: &Status) -> Replica {
+    let member = |node: &NodeId| Member {
         is_voter: status.voters.contains(node),
         is_present: status.members.contains(node) && !status.silent.contains(node)
             || status.healthy_voters.contains(node),
@@ -436,13 +436,13 @@ fn describe(me: u32, status: &Status) -> Replica {
         is_unavailable: status.unavailability.is_some(),
         is_log_unsound: status.log_condition != LogCondition::Sound,
         is_in_doubt: status.is_in_doubt,
-        sequencer: status.sequencer,
+        sequencer: status.sequencer.map(u32::from),
         commands: status.commands,
         failures_tolerated: status.failures_tolerated(),
         members: status
             .voters
             .union(&status.members)
-            .map(|node| (*node, member(node)))
+            .map(|node| (node.0, member(node)))
             .collect(),
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::{fmt, io};
 
 use ringwright_replica::{Status, UnavailabilityReason};
+use ringwright_totem::NodeId;
 
 /// Whether a call that has failed has changed anything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,10 +25,10 @@ pub enum Effect {
 #[non_exhaustive]
 pub struct Waiting {
     /// The nodes that the replica was waiting for, as in [`Status::awaited`].
-    pub nodes: BTreeSet<u32>,
+    pub nodes: BTreeSet<NodeId>,
     /// The nodes among `nodes` that are reachable and run the replica. Their disks may be full,
     /// slow or new.
-    pub reachable: BTreeSet<u32>,
+    pub reachable: BTreeSet<NodeId>,
     /// Why the replicas couldn't begin a new term, if that was the problem.
     pub unavailability: Option<UnavailabilityReason>,
     /// Why this node can't write the replica's log, if it can't.
@@ -54,7 +55,7 @@ impl From<Status> for Waiting {
 /// appended to a message.
 impl fmt::Display for Waiting {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let named = |nodes: &BTreeSet<u32>| {
+        let named = |nodes: &BTreeSet<NodeId>| {
             format!(
                 "node{} {}",
                 if nodes.len() == 1 { "" } else { "s" },
@@ -95,7 +96,7 @@ impl fmt::Display for Waiting {
 }
 
 /// Formats node ids for a message: `1, 2, 3`.
-pub(crate) fn list(nodes: &BTreeSet<u32>) -> String {
-    let nodes: Vec<_> = nodes.iter().map(u32::to_string).collect();
+pub(crate) fn list(nodes: &BTreeSet<impl fmt::Display>) -> String {
+    let nodes: Vec<_> = nodes.iter().map(ToString::to_string).collect();
     nodes.join(", ")
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::error::{Effect, Waiting, list};
-use crate::Ended;
+use crate::{Ended, NodeId};
 
 /// Why a call that needs a majority of the voters has failed. `R` lists the reasons for which that
 /// call can be refused. [`ClusterError::effect`] says whether the call has changed anything.
@@ -72,21 +72,21 @@ pub enum PeerRefusal {
     InvalidPeer(String),
     /// The peer with this id already has the address.
     #[error("node {0} already has this address")]
-    AddressTaken(u32),
+    AddressTaken(NodeId),
     /// This node has a fixed list of nodes, which lacks the node with this id. The list comes from
     /// a builder with a [quorum](crate::Builder::quorum) or resources.
     #[error("node {0} isn't in this node's fixed list of nodes: add it to `peers` first")]
-    NotInNodelist(u32),
+    NotInNodelist(NodeId),
     /// Without the node with this id, the [healthy voters](super::Status::healthy_voters) wouldn't
     /// be a majority.
     #[error("node {0} is needed: without it, too few voters would be running and ready")]
-    Needed(u32),
+    Needed(NodeId),
     /// The node with this id may have the only copy of commands of the replica with this name,
     /// which the caller's node hasn't declared.
     #[error(
         "node {0} may have the only copy of replica {1}: run a release that declares the replica, or stop node {0} and run `recover` to give its disk up"
     )]
-    OnlyCopy(u32, String),
+    OnlyCopy(NodeId, String),
     /// For 5 s, other calls have kept changing the peers that this call had checked.
     #[error("the peers have changed meanwhile: look at them again, and repeat the call")]
     PeersChanged,
@@ -96,7 +96,7 @@ pub enum PeerRefusal {
     #[error(
         "restart node {0} with the present peers in its list first, or with `bootstrap_on_request`: with its old list, it could found a second cluster after losing its disk"
     )]
-    Outgrown(u32),
+    Outgrown(NodeId),
 }
 
 impl From<PeerRefusal> for ClusterError<PeerRefusal> {
@@ -114,7 +114,7 @@ pub enum HandOverRefusal {
     NotLeader,
     /// The node with this id isn't a candidate, or the caller's node is no longer the leader.
     #[error("node {0} is not a candidate, or this node is no longer the leader")]
-    NoCandidate(u32),
+    NoCandidate(NodeId),
 }
 
 impl From<HandOverRefusal> for ClusterError<HandOverRefusal> {
@@ -144,10 +144,10 @@ pub enum RecoverRefusal {
     NoData(String),
     /// These nodes were named as the new voters, but aren't running the replica on this ring.
     #[error("the new voters must run their replicas on this ring, but these don't: {}", list(.0))]
-    Absent(BTreeSet<u32>),
+    Absent(BTreeSet<NodeId>),
     /// These nodes are present, but weren't named as the new voters.
     #[error("node {} is present too: name it as well, or stop it first", list(.0))]
-    Unnamed(BTreeSet<u32>),
+    Unnamed(BTreeSet<NodeId>),
 }
 
 impl From<RecoverRefusal> for ClusterError<RecoverRefusal> {
@@ -169,7 +169,7 @@ pub enum SkipRefusal {
     /// The command can't be skipped, because these nodes have applied it, and may have acknowledged
     /// it.
     #[error("node {} has applied the command: go back to that node's release, or stop that node to skip the command anyway", list(.0))]
-    AppliedBy(BTreeSet<u32>),
+    AppliedBy(BTreeSet<NodeId>),
 }
 
 impl From<SkipRefusal> for ClusterError<SkipRefusal> {

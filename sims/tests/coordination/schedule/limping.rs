@@ -101,7 +101,7 @@ impl Run {
             for &node in &sick {
                 let is_sick = self.active.iter().any(|at| self.faults[*at].host == node);
                 if is_sick
-                    && self.ledger(node).status().sequencer == Some(node)
+                    && self.ledger(node).status().sequencer == Some(NodeId(node))
                     && replaced.insert(node)
                 {
                     exempt_until = next + REACTION + limit * 3;

@@ -666,8 +666,11 @@ impl Run {
         loop {
             let status = |node: u32, id| self.world.node(NodeId(node))?.coordinator()?.status(id);
             let serves = |node: &u32| {
-                let has_vote =
-                    |id| status(*node, id).is_some_and(|it| it.has_vote && it.voters == self.peers);
+                let has_vote = |id| {
+                    status(*node, id).is_some_and(|it| {
+                        it.has_vote && it.voters.iter().map(|id| &id.0).eq(&self.peers)
+                    })
+                };
                 let count = self.hosts[node].machine.writes(replica);
                 count > 0
                     && count != writes[node]

@@ -6,6 +6,7 @@ use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
+use ringwright::NodeId;
 use ringwright::replication::{
     OldSnapshot, OpenError, ReadError, Replica, ReplicatedNode, StateMachine,
 };
@@ -88,7 +89,7 @@ pub(super) struct Host {
     pub(super) read: Option<(usize, u32)>,
     /// The longest list that a local read has shown.
     pub(super) peeked: usize,
-    /// The node's last `Members::voters`.
+    /// The node's last `Peers::voters`.
     pub(super) voters: BTreeSet<u32>,
     /// The last error of a start or a call.
     pub(super) error: String,
@@ -206,14 +207,16 @@ impl Program {
             sleep(POLL).await;
             let (known, leaving) = (members.borrow().clone(), self.shared.borrow().leaving);
             self.host(|host| {
-                (host.voters, host.has_ghost) =
-                    (known.voters, known.addresses.contains_key(&GHOST));
+                (host.voters, host.has_ghost) = (
+                    known.voters.iter().map(|id| id.0).collect(),
+                    known.addresses.contains_key(&NodeId(GHOST)),
+                );
             });
             let newest = *self.shared.borrow().peers.last().unwrap();
             if self.shared.borrow().wants_founding && self.me == newest {
                 self.checked(node.bootstrap().await);
                 self.shared.borrow_mut().wants_founding = false;
-            } else if known.has_majority && !known.addresses.contains_key(&newest) {
+            } else if known.has_majority && !known.addresses.contains_key(&NodeId(newest)) {
                 let _ = timeout(POLL * 10, node.add_peer(newest, super::name(newest))).await;
             } else if let Some(old) = leaving
                 && let Ok(Ok(())) = timeout(POLL * 40, node.remove_peer(old)).await

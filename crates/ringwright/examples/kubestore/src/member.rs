@@ -12,6 +12,7 @@ use etcd_client::proto::{
 };
 use etcd_client::{AlarmAction, AlarmType};
 use prost::Message;
+use ringwright::NodeId;
 use ringwright::replication::{NotReady, Replica, ReplicatedNode, WithStorage};
 use tonic::Status;
 
@@ -165,8 +166,8 @@ impl Member {
     /// Lists the peers. Only the members that are present have a URL for clients.
     pub async fn members(&self, _: PbMemberListRequest) -> Answer<PbMemberListResponse> {
         let all = self.node.watch_peers().borrow().clone();
-        let member = |(id, address): (&u32, &String)| PbMember {
-            id: (*id).into(),
+        let member = |(id, address): (&NodeId, &String)| PbMember {
+            id: id.0.into(),
             name: id.to_string(),
             peer_ur_ls: vec![format!("udp://{address}")],
             client_ur_ls: all
@@ -223,7 +224,7 @@ impl Member {
             version: ETCD_VERSION.into(),
             db_size: size.cast_signed(),
             db_size_in_use: size.cast_signed(),
-            leader: status.sequencer.unwrap_or(0).into(),
+            leader: status.sequencer.map_or(0, |node| node.0.into()),
             raft_index: status.committed,
             raft_applied_index: status.applied,
             errors: status

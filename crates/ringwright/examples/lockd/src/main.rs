@@ -13,8 +13,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::routing::{get, post, put};
 use lockd::{Command, Denied, Locks, report, wait_for_lock};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
-use ringwright::Node;
 use ringwright::replication::{ApplyError, Replica, ReplicatedNode};
+use ringwright::{Node, NodeId};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -79,8 +79,8 @@ async fn metrics(State(app): App) -> Answer {
 
 async fn members(State(app): App) -> Answer {
     let members = app.node.watch_peers().borrow().clone();
-    let leader = app.node.watch_leader("reporter").await.map_err(failed)?.now().map(|it| it.node.0);
-    let line = |(id, http): (&u32, &Vec<u8>)| {
+    let leader = app.node.watch_leader("reporter").await.map_err(failed)?.now().map(|it| it.node);
+    let line = |(id, http): (&NodeId, &Vec<u8>)| {
         let role = if leader == Some(*id) {
             "leader"
         } else if members.voters.contains(id) {

@@ -115,7 +115,8 @@ impl Candidacy {
             .apply(Command::HandOver { token, to })
             .await;
         // The registry has only one reason to refuse a hand-over.
-        result.map_err(|error| error.map_refusal(|_| HandOverRefusal::NoCandidate(to).into()))
+        result
+            .map_err(|error| error.map_refusal(|_| HandOverRefusal::NoCandidate(NodeId(to)).into()))
     }
 
     /// Ends the candidacy for all its handles, and gives up the leadership at once, so stop the leader's work first. Another candidate

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use ringwright_node::unstable::Secret;
 use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, ReplicaId, View};
-use ringwright_replica::Voters;
 use ringwright_replica::cluster::{self as registry, Command, PeerChange};
+use ringwright_replica::{Voters, node_ids};
 use ringwright_runtime::watch;
 use ringwright_totem::NodeId;
 use tokio::sync::oneshot;
@@ -135,10 +135,10 @@ impl ReplicatedNode {
         id: impl Into<NodeId>,
         address: impl Into<Address>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
-        let id = id.into().0;
+        let id = id.into();
         let place = address
             .into()
-            .of_peer(id)
+            .of_peer(id.0)
             .map_err(PeerRefusal::InvalidPeer)?;
         let peers = self.published.members.borrow().addresses.clone();
         for other in peers
@@ -154,13 +154,11 @@ impl ReplicatedNode {
             .until(|_| true)
             .await
             .map_err(Ended::of_request)?;
-        let lacks_node = self
-            .runtime
-            .query(move |core| !core.config().admits(NodeId(id)));
+        let lacks_node = self.runtime.query(move |core| !core.config().admits(id));
         if lacks_node.await.map_err(Ended::of_request)? {
             return Err(PeerRefusal::NotInNodelist(id).into());
         }
-        self.change_peers(PeerChange::Add(id, place.to_string()))
+        self.change_peers(PeerChange::Add(id.0, place.to_string()))
             .await?;
         let is_done = |it: &Peers| {
             it.voters.contains(&id)
@@ -191,12 +189,12 @@ impl ReplicatedNode {
         &self,
         id: impl Into<NodeId>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
-        let id = id.into().0;
-        self.change_peers(PeerChange::Remove(id)).await?;
+        let id = id.into();
+        self.change_peers(PeerChange::Remove(id.0)).await?;
         self.await_change(id, false, |members, view| {
             members.has_majority
                 && !members.addresses.contains_key(&id)
-                && view.registry.staying_voters().is_subset(&members.voters)
+                && node_ids(&view.registry.staying_voters()).is_subset(&members.voters)
         })
         .await
     }
@@ -212,7 +210,7 @@ impl ReplicatedNode {
             barrier?;
             let view = self.view().await?;
             if let PeerChange::Remove(id) = change {
-                self.check_removal(id, &view).await?;
+                self.check_removal(NodeId(id), &view).await?;
             }
             let (seen, change) = (view.registry.peer_changes(), change.clone());
             match cluster
@@ -229,14 +227,18 @@ impl ReplicatedNode {
     }
 
     /// Fails if the cluster or a replica can't go on without the peer `id`.
-    async fn check_removal(&self, id: u32, view: &View) -> Result<(), ClusterError<PeerRefusal>> {
+    async fn check_removal(
+        &self,
+        id: NodeId,
+        view: &View,
+    ) -> Result<(), ClusterError<PeerRefusal>> {
         // A replica that runs moves to the remaining voters first. A replica that doesn't run
         // can't.
-        let mut needing = view.replicas_needing(id);
+        let mut needing = view.replicas_needing(id.0);
         if let Some(name) = needing.find(|name| !view.declared.contains(*name)) {
             return Err(PeerRefusal::OnlyCopy(id, name.into()).into());
         }
-        if view.registry.staying_voters().contains(&id) {
+        if view.registry.staying_voters().contains(&id.0) {
             self.confirm_majority_without(id, true).await?;
         }
         Ok(())
@@ -246,7 +248,7 @@ impl ReplicatedNode {
     /// `is_removed`.
     pub(crate) async fn confirm_majority_without(
         &self,
-        id: u32,
+        id: NodeId,
         is_removed: bool,
     ) -> Result<(), ClusterError<PeerRefusal>> {
         let cluster = &self.cluster;
@@ -294,8 +296,7 @@ impl ReplicatedNode {
         new: impl Into<NodeId>,
         address: impl Into<Address>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
-        let old = old.into().0;
-        let new = new.into().0;
+        let (old, new) = (old.into(), new.into());
         self.add_peer(new, address).await?;
         if old == new {
             return Ok(());
@@ -308,7 +309,7 @@ impl ReplicatedNode {
     /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or removed the voter `id`.
     async fn await_change(
         &self,
-        id: u32,
+        id: NodeId,
         votes: bool,
         is_done: impl Fn(&Peers, &View) -> bool,
     ) -> Result<(), ClusterError<PeerRefusal>> {
@@ -327,7 +328,7 @@ impl ReplicatedNode {
             }
             let applied = self.runtime.until(move |core| {
                 core.coordinator()
-                    .is_none_or(|it| it.have_replicas_applied(id, votes))
+                    .is_none_or(|it| it.have_replicas_applied(id.0, votes))
             });
             applied.await.map_err(Ended::of_request)
         };
@@ -337,12 +338,12 @@ impl ReplicatedNode {
             nodes.retain(|node| view.replicas_lacked_by(*node).next().is_some());
             let lacked = nodes.iter().flat_map(|node| view.replicas_lacked_by(*node));
             let replicas = lacked
-                .chain(view.replicas_needing(id))
+                .chain(view.replicas_needing(id.0))
                 .map(Into::into)
                 .collect();
-            nodes.extend(votes.then_some(id));
+            nodes.extend(votes.then_some(id.0));
             ClusterError::Unknown(Waiting {
-                nodes,
+                nodes: node_ids(&nodes),
                 replicas,
                 ..Waiting::default()
             })
@@ -379,9 +380,9 @@ impl ReplicatedNode {
 fn of_registry(error: ClusterError<registry::Refusal>) -> ClusterError<PeerRefusal> {
     error.map_refusal(|refusal| {
         ClusterError::Refused(match refusal {
-            registry::Refusal::AddressTaken(node) => PeerRefusal::AddressTaken(node),
-            registry::Refusal::Needed(node) => PeerRefusal::Needed(node),
-            registry::Refusal::Outgrown(node) => PeerRefusal::Outgrown(node),
+            registry::Refusal::AddressTaken(node) => PeerRefusal::AddressTaken(NodeId(node)),
+            registry::Refusal::Needed(node) => PeerRefusal::Needed(NodeId(node)),
+            registry::Refusal::Outgrown(node) => PeerRefusal::Outgrown(NodeId(node)),
             registry::Refusal::Outdated => PeerRefusal::PeersChanged,
             registry::Refusal::NoCandidate(_) => unreachable!("only a hand-over names a candidate"),
         })

@@ -211,7 +211,7 @@ impl Publisher {
     fn publish_members(&mut self) {
         let (view, key) = (self.view.borrow(), self.key);
         let mut members = Peers::new(self.me, &view, key);
-        members.other_keys.remove(&self.me);
+        members.other_keys.remove(&self.me.into());
         if self
             .members
             .send_if_modified(|known| std::mem::replace(known, members) != *known)

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::unstable::coordination::{self, ClusterInput, View};
 use ringwright_replica::cluster::PeerChange;
+use ringwright_replica::node_ids;
 use ringwright_totem::NodeId;
 use tokio::time::timeout;
 
@@ -21,7 +22,7 @@ pub struct Recovered {
     /// Any later command is lost, even if it was acknowledged.
     pub commands: BTreeMap<String, u64>,
     /// The nodes whose earlier disks were given up. Keep those disks, but don't start them again.
-    pub given_up: BTreeSet<u32>,
+    pub given_up: BTreeSet<NodeId>,
 }
 
 impl ReplicatedNode {
@@ -76,7 +77,7 @@ impl ReplicatedNode {
             {
                 Ok((commands, shut_out)) => {
                     is_changed = true;
-                    recovered.given_up.extend(shut_out);
+                    recovered.given_up.extend(node_ids(&shut_out));
                     recovered
                         .commands
                         .extend((!is_registry).then_some((replica.name, commands)));
@@ -93,7 +94,7 @@ impl ReplicatedNode {
         if !is_changed && lost.is_empty() {
             return Err(RecoverRefusal::HasMajority.into());
         }
-        recovered.given_up.extend(lost);
+        recovered.given_up.extend(node_ids(&lost));
         Ok(recovered)
     }
 
@@ -113,7 +114,7 @@ impl ReplicatedNode {
             }
             // A barrier also fails if the replica is stalled, which no recovery mends.
             if let Some(status) = status_with_majority().await
-                && (&status.voters & nodes).len() <= status.voters.len() / 2
+                && (&status.voters & &node_ids(nodes)).len() <= status.voters.len() / 2
             {
                 return Err(ClusterError::Unavailable(Waiting::default()));
             }
@@ -185,8 +186,8 @@ fn of_core(refusal: coordination::Refusal) -> ClusterError<RecoverRefusal> {
         coordination::Refusal::NoVoter => RecoverRefusal::NoVoter,
         coordination::Refusal::HasMajority => RecoverRefusal::HasMajority,
         coordination::Refusal::NoData(name) => RecoverRefusal::NoData(name),
-        coordination::Refusal::Absent(nodes) => RecoverRefusal::Absent(nodes),
-        coordination::Refusal::Unnamed(nodes) => RecoverRefusal::Unnamed(nodes),
+        coordination::Refusal::Absent(nodes) => RecoverRefusal::Absent(node_ids(&nodes)),
+        coordination::Refusal::Unnamed(nodes) => RecoverRefusal::Unnamed(node_ids(&nodes)),
         other => unreachable!("only a skip is refused with {other:?}"),
     })
 }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringwright_node::unstable::coordination::View;
+use ringwright_totem::NodeId;
 
 /// The agreed peers of a cluster and their state, as one of them sees them; see
 /// [`ReplicatedNode::watch_peers`](crate::replication::ReplicatedNode::watch_peers).
@@ -16,15 +17,15 @@ pub struct Peers {
     pub has_majority: bool,
     /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
     /// until a majority has stored it.
-    pub present: BTreeMap<u32, Vec<u8>>,
+    pub present: BTreeMap<NodeId, Vec<u8>>,
     /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
-    pub addresses: BTreeMap<u32, String>,
+    pub addresses: BTreeMap<NodeId, String>,
     /// The peers that vote. A peer is only listed while it has the data of every stored replica
     /// that this node has declared.
-    pub voters: BTreeSet<u32>,
+    pub voters: BTreeSet<NodeId>,
     /// The present nodes whose newest key differs from this node's. A [change of the
     /// key](crate::replication::ReplicatedNode::change_key) waits for them.
-    pub other_keys: BTreeSet<u32>,
+    pub other_keys: BTreeSet<NodeId>,
 }
 
 impl Peers {
@@ -36,7 +37,7 @@ impl Peers {
             .collect();
         let data = |node: &u32| {
             (
-                *node,
+                NodeId(*node),
                 profiles
                     .get(node)
                     .map(|it| it.data.clone())
@@ -56,10 +57,20 @@ impl Peers {
             addresses: registry
                 .peers()
                 .iter()
-                .map(|(node, it)| (*node, it.address.clone()))
+                .map(|(node, it)| (NodeId(*node), it.address.clone()))
                 .collect(),
-            voters: registry.voters().into_iter().filter(has_data).collect(),
-            other_keys: present.iter().filter(has_other_key).copied().collect(),
+            voters: registry
+                .voters()
+                .into_iter()
+                .filter(has_data)
+                .map(NodeId)
+                .collect(),
+            other_keys: present
+                .iter()
+                .filter(has_other_key)
+                .copied()
+                .map(NodeId)
+                .collect(),
         }
     }
 

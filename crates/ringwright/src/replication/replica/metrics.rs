@@ -112,7 +112,7 @@ impl Page {
         &mut self,
         name: &'static str,
         help: &str,
-        values: impl Iterator<Item = (u32, u64)>,
+        values: impl Iterator<Item = (crate::NodeId, u64)>,
     ) {
         let mut line = self.metric(name, "gauge", help);
         for (node, value) in values {

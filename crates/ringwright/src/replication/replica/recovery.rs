@@ -1,6 +1,7 @@
 //! [`Recovery`], the calls of a replica that may lose data, and that only an operator should cause.
 
 use ringwright_node::unstable::coordination::Refusal;
+use ringwright_replica::node_ids;
 
 use super::handle::Handle;
 #[cfg(doc)]
@@ -33,7 +34,7 @@ impl Recovery<'_> {
         self.0.skip(index).await.map_err(|error| {
             error.map_refusal(|refusal| match refusal {
                 Refusal::NotPanicked(index) => SkipRefusal::NotPanicked(index).into(),
-                Refusal::AppliedBy(nodes) => SkipRefusal::AppliedBy(nodes).into(),
+                Refusal::AppliedBy(nodes) => SkipRefusal::AppliedBy(node_ids(&nodes)).into(),
                 other => unreachable!("only forcing is refused with {other:?}"),
             })
         })
