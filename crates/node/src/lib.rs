@@ -34,6 +34,7 @@ mod coordination;
 mod direct;
 mod event;
 pub mod group;
+mod group_conversion;
 mod io;
 mod knet;
 mod links;

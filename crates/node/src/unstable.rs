@@ -6,7 +6,7 @@ use ringwright_totem as totem;
 
 pub use crate::config::token_millis;
 pub use crate::direct::Topic;
-pub use crate::group::{events as group_events, process as group_process};
+pub use crate::group_conversion::{events as group_events, process as group_process};
 use crate::io::Output;
 pub use crate::links::{LinkSettings, Links};
 pub use crate::node::Setup;

@@ -1,9 +1,9 @@
 //! Process groups (corosync's CPG): messages that all members receive in the same order. [`Node::builder`] has an example.
 
 use bytes::Bytes;
-use ringwright_node::group;
 #[doc(inline)]
 pub use ringwright_node::group::{Event, Process};
+use ringwright_node::unstable::{group_events, group_process};
 use ringwright_runtime::{GroupSender, GroupSession, RequestError, SendError, SessionEnded};
 use ringwright_totem::{self as totem, Rejected};
 
@@ -100,7 +100,7 @@ impl Session {
     /// Returns this member's id in the group.
     #[must_use]
     pub fn process(&self) -> Process {
-        group::process(self.inner.process())
+        group_process(self.inner.process())
     }
 
     /// Returns the sending half.
@@ -126,7 +126,7 @@ impl Session {
             return Ok(event);
         }
         let received = self.inner.recv().await.map_err(GroupError::of_session)?;
-        let (first, second) = group::events(received);
+        let (first, second) = group_events(received);
         self.pending = second;
         Ok(first)
     }

@@ -72,7 +72,6 @@
 //! # Limits
 //! 8 links, 384 nodes, messages of 64 KiB; 32 partly received messages and 256 datagrams in flight for each node.
 
-#[doc(hidden)]
 pub mod compress;
 mod config;
 pub mod crypto;
@@ -86,7 +85,6 @@ mod interval_scaling;
 mod link;
 mod mtu;
 mod outbox;
-#[doc(hidden)]
 pub mod packet;
 mod policy;
 mod protocol;

@@ -11,7 +11,7 @@ use ringwright_totem::{self as totem, NodeId, Target, ring};
 use super::Node;
 use crate::direct::Topic;
 use crate::event::{DiagnosticKind, Event, Members};
-use crate::group;
+use crate::group_conversion;
 use crate::io::Output;
 use crate::knet::{self, DropReason};
 use crate::stack::Effect;
@@ -84,7 +84,7 @@ impl Node {
         let (GroupEvent::Message { group: name, .. } | GroupEvent::Membership { group: name, .. }) =
             event;
         if self.group.as_ref() == Some(name) {
-            let (first, second) = group::events(event.clone());
+            let (first, second) = group_conversion::events(event.clone());
             for event in [first].into_iter().chain(second) {
                 self.report(Event::Group(event));
             }

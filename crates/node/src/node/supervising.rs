@@ -98,15 +98,4 @@ impl Node {
         self.feed(Request::Resource(input));
         true
     }
-
-    /// Ends the lease of one resource, or of all resources.
-    #[doc(hidden)]
-    pub fn end_leases(&mut self, resource: Option<&str>) {
-        if let Some(supervisor) = &mut self.supervisor {
-            let now = self.now.since(Instant::ZERO);
-            supervisor.end_leases(now, |name| resource.is_none_or(|wanted| wanted == name));
-            self.outputs
-                .extend(core::iter::from_fn(|| supervisor.poll_output()));
-        }
-    }
 }

@@ -8,7 +8,6 @@ use super::envelope::Envelope;
 use super::{Cipher, Credentials, Hash, Key, RustCrypto, Suite};
 
 /// Decrypts a cluster's datagrams given only the key, for tools that read a capture.
-#[doc(hidden)]
 pub struct Opener {
     /// For each hash, an envelope for each cipher. The combination that matched last comes first.
     envelopes: Vec<Vec<Envelope>>,

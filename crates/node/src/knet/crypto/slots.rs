@@ -12,7 +12,6 @@ use super::{Cipher, Credentials, Provider, RustCrypto, Suite};
 use crate::knet::stats::Stats;
 
 /// Encrypts packets for sending, and decrypts received datagrams.
-#[doc(hidden)]
 pub struct Slots {
     /// The implementation of the ciphers and hashes.
     provider: Box<dyn Provider>,
