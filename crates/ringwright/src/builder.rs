@@ -15,8 +15,8 @@ use ringwright_node::Quorum;
 use ringwright_node::unstable::knet::{Credentials, NODES_MAX};
 use ringwright_node::unstable::{Secret, quorum};
 use ringwright_runtime::{
-    BoxFuture, FileStore, Knet, Launch, LinkSockets, MemoryStore, Network, NodeThread, StartError,
-    Store, files, host, observer,
+    BoxFuture, FileStore, KnetTransport, Launch, LinkSockets, MemoryStore, Network, NodeThread,
+    StartError, Store, files, host, observer,
 };
 use ringwright_totem::ring::FailureDetection;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
@@ -399,7 +399,7 @@ impl Starting {
     fn start_loop(
         self,
         config: Config,
-        knet: Knet,
+        knet: KnetTransport,
         sockets: LinkSockets,
         store: impl Store,
     ) -> Result<Node, StartError> {
@@ -584,7 +584,7 @@ async fn bind(
     directory: &mut PeerDirectory,
     listens: &[SocketAddr],
     given: Option<&UdpSocket>,
-) -> Result<(Knet, LinkSockets), BuildError> {
+) -> Result<(KnetTransport, LinkSockets), BuildError> {
     let (mut index, mut attempts) = (0, 1);
     loop {
         match directory.bind(listens[index], given) {

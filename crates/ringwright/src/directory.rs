@@ -15,7 +15,7 @@ use bytes::Bytes;
 use ringwright_map::VecMap;
 use ringwright_node::unstable::knet::{self, Credentials, LinkStatus, NODES_MAX};
 use ringwright_node::unstable::{Contact, LinkSettings, Topic};
-use ringwright_runtime::{Knet, LinkSockets, NodeHandle};
+use ringwright_runtime::{KnetTransport, LinkSockets, NodeHandle};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{Config, NodeId, quorum};
 use tokio::sync::mpsc;
@@ -197,7 +197,7 @@ impl PeerDirectory {
     }
 
     /// Builds the transport for the current addresses, identities and keys.
-    fn transport(&self, listen: SocketAddr) -> Knet {
+    fn transport(&self, listen: SocketAddr) -> KnetTransport {
         let mut links =
             knet::Config::new(NodeId(self.me), self.timing().token()).with_callers(true);
         if let Some(identity) = &self.identity {
@@ -214,8 +214,8 @@ impl PeerDirectory {
             next: self.next_credentials.clone(),
             ..LinkSettings::new(links, Some(self.credentials.clone()))
         };
-        let knet =
-            Knet::new(links, [(0, listen)].into()).expect("ids and their number are checked");
+        let knet = KnetTransport::new(links, [(0, listen)].into())
+            .expect("ids and their number are checked");
         knet.with_contacts(self.callers.clone())
     }
 
@@ -240,7 +240,7 @@ impl PeerDirectory {
         &mut self,
         listen: SocketAddr,
         given: Option<&UdpSocket>,
-    ) -> io::Result<(Knet, LinkSockets)> {
+    ) -> io::Result<(KnetTransport, LinkSockets)> {
         self.reset_addresses(listen);
         let knet = self.transport(listen);
         let sockets = LinkSockets::bind(&knet, given)?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright_node::unstable::LinkSettings;
 use ringwright_node::unstable::knet::{Config as Links, Credentials, Key, Suite};
-use ringwright_runtime::{Knet, Launch, MemoryStore, Network, NodeHandle};
+use ringwright_runtime::{KnetTransport, Launch, MemoryStore, Network, NodeHandle};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{Config, NodeId};
 use tokio::sync::watch;
@@ -47,7 +47,7 @@ fn start(test: u8, me: u8) -> (NodeHandle, Present) {
     }
     let key = Key::new(&[7; 256]).unwrap();
     let suite = Suite::SECAUTH;
-    let mut knet = Knet::new(
+    let mut knet = KnetTransport::new(
         LinkSettings::new(links, Some(Credentials { suite, key })),
         own,
     )

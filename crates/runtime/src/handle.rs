@@ -20,7 +20,7 @@ use crate::feed::{NodeEvent, Reader, Source};
 use crate::request::{Control, Outbox, SessionRequest};
 use crate::session::GroupSession;
 use crate::sessions::{self, Member};
-use crate::{CoordinationRunner, Counters, Ended, Knet, LinkStatus, News, Statistics};
+use crate::{CoordinationRunner, Counters, Ended, KnetTransport, LinkStatus, News, Statistics};
 
 /// Why a node refuses a request.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -301,7 +301,7 @@ impl NodeHandle {
     pub async fn reconfigure(
         &self,
         config: Config,
-        knet: Option<Box<Knet>>,
+        knet: Option<Box<KnetTransport>>,
     ) -> Result<(), RequestError> {
         let (reply, answer) = oneshot::channel();
         let control = Control::Reconfigure(Box::new(config), knet, reply);

@@ -24,18 +24,18 @@ pub use sockets::LinkSockets;
 ///
 /// The node starts as soon as one of its addresses is on this machine, and is cut off when none is left.
 #[derive(Clone, Debug)]
-pub struct Knet {
+pub struct KnetTransport {
     /// The peers' addresses, the timers and the credentials.
     pub(crate) links: LinkSettings,
     /// This node's address and port on each link.
     own: BTreeMap<u8, SocketAddr>,
     /// Tracks which of this node's addresses exist on the machine.
     addresses: Addresses,
-    /// See [`Knet::with_contacts`].
+    /// See [`KnetTransport::with_contacts`].
     contacts: Option<mpsc::Sender<Contact>>,
 }
 
-impl Knet {
+impl KnetTransport {
     /// Creates a transport from the settings of the links, and this node's address and port on each link.
     ///
     /// # Errors

@@ -3,7 +3,7 @@
 //! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Launch`] starts the event loop, and
 //! [`NodeHandle`] talks to it.
 //!
-//! - [`Knet`] gives sockets to the node's links. [`Udp`] carries the ring's bare frames, as
+//! - [`KnetTransport`] gives sockets to the node's links. [`Udp`] carries the ring's bare frames, as
 //!   corosync's `udpu` and `udp` do.
 //! - [`Store`] keeps the state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - [`platform`] is the only module that knows the operating system, and [`host`] lets a simulation replace the machine.
@@ -62,7 +62,7 @@ pub use driver::{Launch, NodeThread, StartError};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};
-pub use knet::{Knet, LinkSockets};
+pub use knet::{KnetTransport, LinkSockets};
 pub use network::Network;
 pub use news::{History, News};
 pub use optional::{CoordinationRunner, Program};

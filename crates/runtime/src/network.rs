@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ringwright_node::unstable::knet::Credentials;
 use tokio::sync::watch;
 
-use crate::{Knet, Udp};
+use crate::{KnetTransport, Udp};
 
 /// One of corosync's transports.
 #[derive(Clone, Debug)]
@@ -13,7 +13,7 @@ pub enum Network<T = Udp> {
     /// `udpu` or `udp`, or another [`Transport`](crate::Transport) for the ring's bare frames.
     Udp(T),
     /// `knet`.
-    Knet(Box<Knet>),
+    Knet(Box<KnetTransport>),
 }
 
 impl Network {
@@ -36,7 +36,7 @@ impl Network {
     /// Returns the argument of [`NodeHandle::reconfigure`](crate::NodeHandle::reconfigure). `udpu`
     /// and `udp` need none, because the node's configuration has all their settings.
     #[must_use]
-    pub fn into_knet(self) -> Option<Box<Knet>> {
+    pub fn into_knet(self) -> Option<Box<KnetTransport>> {
         match self {
             Self::Udp(_) => None,
             Self::Knet(knet) => Some(knet),

@@ -11,7 +11,7 @@ use ringwright_totem::{Config, NodeId, Rejected};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use crate::sessions::{Mailbox, Member, SessionDropped};
-use crate::{CoordinationRunner, Counters, Knet, RequestError, Statistics};
+use crate::{CoordinationRunner, Counters, KnetTransport, RequestError, Statistics};
 
 /// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
 /// by then, so a short queue would waste visits on few small messages.
@@ -47,7 +47,7 @@ pub(crate) enum Control {
     /// Applies a new configuration after corosync.conf was reloaded.
     Reconfigure(
         Box<Config>,
-        Option<Box<Knet>>,
+        Option<Box<KnetTransport>>,
         oneshot::Sender<Result<(), RequestError>>,
     ),
     /// Changes the shared configuration; `None` before the node has started.

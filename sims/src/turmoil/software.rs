@@ -13,7 +13,7 @@ use ringwright_node::unstable::manager::{Change, Settings};
 use ringwright_node::unstable::{LinkSettings, Stack};
 use ringwright_runtime::host::in_process;
 use ringwright_runtime::{
-    FileStore, GroupSession, Knet, Launch, Network, NodeHandle, Udp, from_conf,
+    FileStore, GroupSession, KnetTransport, Launch, Network, NodeHandle, Udp, from_conf,
 };
 use ringwright_step::history::MessageId;
 use ringwright_step::host::{Encryption, Exit};
@@ -150,7 +150,7 @@ fn transport(boot: &Boot) -> Option<Network> {
         key: Key::new(&name.to_le_bytes().repeat(32)).ok()?,
     };
     let (links, own) = from_conf::links_of(knet, socket.me, boot.config.timing().token());
-    let knet = Knet::new(LinkSettings::new(links, Some(credentials)), own).ok()?;
+    let knet = KnetTransport::new(LinkSettings::new(links, Some(credentials)), own).ok()?;
     Some(Network::Knet(Box::new(knet)))
 }
 

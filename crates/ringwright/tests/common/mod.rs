@@ -12,8 +12,8 @@ use ringwright::corosync::Conf;
 use ringwright_node::unstable::manager::StoredCib;
 use ringwright_node::unstable::{LinkSettings, Stack};
 use ringwright_runtime::{
-    Batch, GroupSession, Knet, Launch, MemoryStore, MulticastGroup, Network, NodeHandle, Socket,
-    Store, Transport, Udp, UdpSocket,
+    Batch, GroupSession, KnetTransport, Launch, MemoryStore, MulticastGroup, Network, NodeHandle,
+    Socket, Store, Transport, Udp, UdpSocket,
 };
 use ringwright_totem::group::Event;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
@@ -130,7 +130,7 @@ impl LoopbackCluster {
         }
         let own = [(0, self.socket_address(me))].into();
         Network::Knet(Box::new(
-            Knet::new(LinkSettings::new(links, None), own).unwrap(),
+            KnetTransport::new(LinkSettings::new(links, None), own).unwrap(),
         ))
     }
 

@@ -8,7 +8,7 @@ use ringwright_node::{Input, Node};
 use tokio::task::yield_now;
 
 use super::Driver;
-use crate::{Ended, Knet, LinkSockets, Network, Transport};
+use crate::{Ended, KnetTransport, LinkSockets, Network, Transport};
 
 /// If a timer of the links is later than this, the process may have been paused.
 const LATE: Duration = Duration::from_millis(5);
@@ -39,7 +39,7 @@ impl<T: Transport> Driver<T> {
     }
 
     /// Applies the addresses, timers and keys of a changed transport.
-    pub(super) fn reconfigure_links(&mut self, changed: Knet) {
+    pub(super) fn reconfigure_links(&mut self, changed: KnetTransport) {
         let Network::Knet(knet) = &mut self.network else {
             return;
         };

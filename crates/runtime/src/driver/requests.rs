@@ -15,7 +15,7 @@ use tracing::{debug, info};
 use super::Driver;
 use crate::request::{Control, Payload, REQUESTS_MAX, SessionRequest};
 use crate::sessions::{Member, SessionDropped};
-use crate::{Counters, Ended, Knet, Network, RequestError, Socket, Statistics, Transport};
+use crate::{Counters, Ended, KnetTransport, Network, RequestError, Socket, Statistics, Transport};
 
 impl<T: Transport> Driver<T> {
     fn statistics(&self) -> Statistics {
@@ -130,7 +130,7 @@ impl<T: Transport> Driver<T> {
     fn reconfigure(
         &mut self,
         config: &Config,
-        knet: Option<Box<Knet>>,
+        knet: Option<Box<KnetTransport>>,
     ) -> Result<(), RequestError> {
         let unreachable = match &self.network {
             Network::Udp(transport) => transport.lacks_address(config),

@@ -1,4 +1,4 @@
-//! Builds the [`Knet`] transport from a corosync.conf with `transport: knet`: the links, their timers, and the key.
+//! Builds the [`KnetTransport`] transport from a corosync.conf with `transport: knet`: the links, their timers, and the key.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -12,7 +12,7 @@ use ringwright_totem::NodeId;
 use zeroize::Zeroizing;
 
 use super::{ConfError, links_of};
-use crate::{Knet, Network};
+use crate::{KnetTransport, Network};
 
 /// Returns the transport of node `me`, and its address on the first link.
 pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), ConfError> {
@@ -27,8 +27,8 @@ pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), Co
     let (links, own) = links_of(&found, me, config.totem.timing.token());
     let address = own.values().next().ok_or(ConfError::NotListed(me))?.ip();
     let credentials = found.crypto.as_ref().map(credentials).transpose()?;
-    let knet =
-        Knet::new(LinkSettings::new(links, credentials), own).map_err(|error| unusable(&error))?;
+    let knet = KnetTransport::new(LinkSettings::new(links, credentials), own)
+        .map_err(|error| unusable(&error))?;
     Ok((Network::Knet(Box::new(knet)), address))
 }
 

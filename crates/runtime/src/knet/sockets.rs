@@ -12,7 +12,7 @@ use ringwright_totem::{NodeId, Target};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time;
 
-use super::Knet;
+use super::KnetTransport;
 use super::ports::{Ports, links};
 use crate::clock::Clock;
 use crate::host::Report;
@@ -41,7 +41,7 @@ const TIMED_PERIOD: u64 = 127;
 /// The link, destination and type of a datagram.
 type Path = (u8, SocketAddr, PacketType);
 
-/// The open sockets of a [`Knet`] transport.
+/// The open sockets of a [`KnetTransport`] transport.
 #[derive(Debug)]
 pub struct LinkSockets {
     /// The UDP sockets.
@@ -104,7 +104,7 @@ impl LinkSockets {
     ///
     /// # Errors
     /// If no socket can be bound.
-    pub fn bind(knet: &Knet, given: Option<&UdpSocket>) -> io::Result<Self> {
+    pub fn bind(knet: &KnetTransport, given: Option<&UdpSocket>) -> io::Result<Self> {
         Ok(Self {
             ports: Ports::bind(&knet.own, knet.addresses.states(), given)?,
             given_socket: None,
@@ -125,7 +125,12 @@ impl LinkSockets {
     }
 
     /// Applies this node's changed addresses. Unchanged links keep their sockets.
-    pub(crate) fn reconfigure(&mut self, knet: &Knet, mut node: Option<&mut Node>, clock: Clock) {
+    pub(crate) fn reconfigure(
+        &mut self,
+        knet: &KnetTransport,
+        mut node: Option<&mut Node>,
+        clock: Clock,
+    ) {
         for link in self.ports.set_addresses(&knet.own) {
             if let Some(node) = &mut node {
                 take_link_down(node, clock, link);
