@@ -1,4 +1,4 @@
-# Alerts for a program that serves `Node::metrics`. Add an alert on `up == 0` for its job.
+# Alerts for a program that serves `ReplicatedNode::metrics`. Add an alert on `up == 0` for its job.
 groups:
   - name: ringwright-replicas
     rules:

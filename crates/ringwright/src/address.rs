@@ -1,5 +1,5 @@
 //! Parses and resolves the addresses of peers, which a program passes to [`Builder::peers`](crate::Builder::peers) and
-//! [`Node::add_peer`](crate::Node::add_peer).
+//! `ReplicatedNode::add_peer`.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
