@@ -118,6 +118,9 @@ pub enum BuildError {
     /// Another node, probably in another process, uses this directory.
     #[error("{} is locked: another node uses it", .0.display())]
     Locked(PathBuf),
+    /// This directory has the state of the peer with this id. It is left as it is.
+    #[error("{shown} belongs to node {1}: give each node its own directory", shown = .0.display())]
+    OtherNode(PathBuf, NodeId),
     /// The directory for state that survives a restart can't be used.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
@@ -282,8 +285,9 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Sets the token timeout (corosync's `token`), after which the ring counts as broken. Default: 3 s, plus 650 ms for each node beyond
-    /// two. It must be the same on all nodes.
+    /// Sets the token timeout (corosync's `token`), after which the ring counts as broken. Default: 3 s.
+    /// As in corosync, 650 ms are added for each node beyond two, and the sum must be at least
+    /// 30 ms. It must be the same on all nodes.
     ///
     /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
     /// excludes a silent node. Leases last for both times together.
@@ -310,7 +314,7 @@ impl Builder {
     /// # Errors
     ///
     /// Fails if there is no key, a setting is invalid, the port is in use, or the directory is
-    /// locked or unusable.
+    /// locked, unusable, or another node's.
     ///
     /// # Panics
     ///
@@ -327,12 +331,35 @@ impl Starting {
     async fn launch_alone(mut self) -> Result<Node, BuildError> {
         let mut directory = self.directory(true).await?;
         let lock = match self.settings.directory.clone() {
-            Some(path) => Some(lock(path).await?),
+            Some(path) => {
+                let lock = lock(path.clone()).await?;
+                self.check_owner(path).await?;
+                Some(lock)
+            }
             None => None,
         };
         let (node, handles) = self.launch(&mut directory, lock).await?;
         host::spawn(directory.run(node.runtime.clone(), handles));
         Ok(node)
+    }
+
+    /// Refuses a directory that only has a peer's state. The node would forget its own ring
+    /// sequence, so its fencing tokens could fall. With replication, the disk's identity does that.
+    async fn check_owner(&self, directory: PathBuf) -> Result<(), BuildError> {
+        let (path, mut owners) = (directory.clone(), self.places.clone());
+        let found = host::on_disk(move || {
+            owners.retain(|id, _| FileStore::has_state(&path, NodeId(*id)));
+            owners
+        });
+        let owners = found
+            .await
+            .map_err(|error| BuildError::Store(directory.clone(), error))?;
+        match owners.keys().next() {
+            Some(other) if !owners.contains_key(&self.settings.me) => {
+                Err(BuildError::OtherNode(directory, NodeId(*other)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Makes the remaining checks, and returns the directory of the peers. Unless

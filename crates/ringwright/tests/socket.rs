@@ -2,7 +2,7 @@
 
 use std::net::UdpSocket;
 
-use ringwright::{Builder, Node};
+use ringwright::{BuildError, Builder, Node, NodeId};
 
 /// Returns the builder of a single node on a port that the system has chosen, and a second handle to its socket.
 fn on_any_port() -> (Builder, UdpSocket) {
@@ -52,4 +52,29 @@ async fn mistakes_with_sockets_are_named() {
     );
     socket.connect("127.0.0.1:9").unwrap();
     assert!(refusal(builder).await.contains("connected"));
+}
+
+#[tokio::test]
+async fn a_peers_directory_is_refused() {
+    let ((first, one), (_, two)) = (on_any_port(), on_any_port());
+    let peers = [
+        (1, one.local_addr().unwrap()),
+        (2, two.local_addr().unwrap()),
+    ];
+    let directory = tempfile::tempdir().unwrap();
+    let first = first.peers(peers).store(&directory);
+    for _ in 0..2 {
+        let node = first.clone().start().await.unwrap();
+        node.watch_members()
+            .wait_for(|members| !members.present.is_empty())
+            .await
+            .unwrap();
+        node.shutdown().await;
+    }
+    let second = Node::builder(2).key([7; 32]).peers(peers).socket(two);
+    let refusal = second.store(&directory).start().await.unwrap_err();
+    assert!(
+        matches!(refusal, BuildError::OtherNode(_, NodeId(1))),
+        "{refusal}"
+    );
 }

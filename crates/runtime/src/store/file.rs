@@ -69,6 +69,12 @@ impl FileStore {
         })
     }
 
+    /// Returns true if node `id` has stored a ring sequence in this directory.
+    #[must_use]
+    pub fn has_state(directory: &Path, id: NodeId) -> bool {
+        files::exists(&directory.join(format!("ringid_{id}")))
+    }
+
     /// Keeps a lock for as long as the store exists.
     #[must_use]
     pub fn with_lock(mut self, lock: Option<files::Lock>) -> Self {
