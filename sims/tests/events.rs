@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use ringwright::{Event, Events, EventsError, LeaveReason, Node, NodeId};
+use ringwright::{DiagnosticKind, Event, Events, EventsError, LeaveReason, Node, NodeId, Ring};
 use ringwright_turmoil::SimHosts;
 use tokio::sync::Notify;
 use turmoil::Sim;
@@ -59,9 +59,7 @@ impl Cluster {
         };
         cluster.pass(3000);
         let events = cluster.read();
-        assert!(
-            matches!(&events[0], Ok(Event::Ring(first)) if first.members == [NodeId(1)].into())
-        );
+        assert_eq!(first_ring(&events).members, [NodeId(1)].into());
         assert!(
             matches!(events.last(), Some(Ok(Event::Members(it))) if it.is_quorate && it.present.len() == 3)
         );
@@ -84,6 +82,14 @@ impl Cluster {
     }
 }
 
+fn first_ring(events: &[Result<Event, EventsError>]) -> &Ring {
+    let ring = events.iter().find_map(|event| match event {
+        Ok(Event::Ring(ring)) => Some(ring),
+        _ => None,
+    });
+    ring.expect("a ring has formed")
+}
+
 #[test]
 fn a_ring_says_why_a_node_has_left() {
     for reason in [
@@ -98,9 +104,12 @@ fn a_ring_says_why_a_node_has_left() {
             _ => cluster.sim.crash("n3"),
         }
         cluster.pass(3000);
-        let Ok(Event::Ring(ring)) = &cluster.read()[0] else {
-            panic!("the first event is no ring");
+        let events = cluster.read();
+        let [Ok(Event::Diagnostic(first)), ..] = &events[..] else {
+            panic!("{events:?}");
         };
+        assert_eq!(first.kind, DiagnosticKind::Gathering);
+        let ring = first_ring(&events);
         assert_eq!(ring.left, [(NodeId(3), reason)].into());
         assert_eq!(ring.id.rep, NodeId(1));
     }

@@ -9,7 +9,7 @@ pub use crate::direct::Topic;
 pub use crate::group_conversion::{events as group_events, process as group_process};
 use crate::io::Output;
 pub use crate::links::{LinkSettings, Links};
-pub use crate::node::Setup;
+pub use crate::node::{Setup, notable_diagnostic};
 #[cfg(feature = "resources")]
 pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
 pub use crate::secret::Secret;

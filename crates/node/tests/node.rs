@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use ringwright_node::{
-    Config, Constraint, Event, Input, InputError, Instant, LeaveReason, Node, NodeId, Outcome,
-    Output, Quorum, Resource, Ring, Score, Task, Transmit, group,
+    Config, Constraint, Event, Input, InputError, Instant, LeaveReason, Members, Node, NodeId,
+    Outcome, Output, Quorum, Resource, Ring, Score, Task, Transmit, group,
 };
 
 /// The length of a step of the simulation, and the latency of a datagram.
@@ -56,6 +56,8 @@ struct Cluster {
     hanging: BTreeSet<u32>,
     /// The last token that a worker was started with.
     token: u64,
+    /// The last node that has left.
+    left: Option<Node>,
 }
 
 impl Cluster {
@@ -200,7 +202,11 @@ impl Cluster {
                 Output::Event(event) => println!("{:?} {me}: {event}", self.now),
                 Output::Drain => {}
                 Output::Ping(_) | Output::Unstable(_) => panic!("{output:?}"),
-                Output::Left => assert!(!self.processes.remove(&me).unwrap().is_started),
+                Output::Left => {
+                    let process = self.processes.remove(&me).unwrap();
+                    assert!(!process.is_started);
+                    self.left = Some(process.node);
+                }
             }
         }
     }
@@ -266,6 +272,18 @@ fn standby_and_leaving_wait_for_no_lease() {
                 .values()
                 .all(|it| it.node.members().present.len() == 2)
     });
+}
+
+#[test]
+fn a_node_that_has_left_claims_nothing() {
+    let mut cluster = Cluster::of_three();
+    cluster.input(3, Input::Shutdown).unwrap();
+    cluster.until(|it| it.left.is_some());
+    let mut node = cluster.left.unwrap();
+    assert_eq!(*node.members(), Members::default());
+    assert_eq!(node.why("worker"), None);
+    let standby = node.handle_input(Instant::ZERO + cluster.now, Input::Standby(true));
+    assert_eq!(standby, Err(InputError::Leaving));
 }
 
 #[test]

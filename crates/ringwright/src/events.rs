@@ -49,7 +49,8 @@ impl Node {
     /// # }
     /// ```
     ///
-    /// The events of a group go to its [session](Node::join_group) instead, and diagnostics go to
+    /// The events of a group go to its [session](Node::join_group) instead. The reader also gets
+    /// [diagnostics](crate::Diagnostic), except the kinds `Progress` and `Dropped`, which only go to
     /// `tracing`.
     #[must_use]
     pub fn events(&self) -> Events {

@@ -13,7 +13,7 @@ use crate::{observer, watch};
 /// How many events are kept for their readers.
 const HISTORY_MAX: usize = 256;
 
-/// The latest events about rings, members and placement.
+/// The latest events about rings, members and placement, and diagnostics.
 #[derive(Debug, Default)]
 pub struct History {
     /// The number of older events, which are forgotten.
@@ -85,8 +85,8 @@ impl Publisher {
             }
             #[cfg(feature = "resources")]
             Event::Placement(placement) => _ = self.placement.send_replace(placement.clone()),
-            Event::Ring(_) => {}
-            // Sessions get the events of their groups, and the log gets the diagnostics.
+            Event::Ring(_) | Event::Diagnostic(_) => {}
+            // Sessions get the events of their groups.
             _ => return,
         }
         self.history.send_modify(|history| {

@@ -58,7 +58,7 @@ impl Node {
             (totem::Output::Left, _) => {
                 #[cfg(feature = "resources")]
                 self.end_leases(None);
-                self.has_left = true;
+                (self.has_left, self.members) = (true, Members::default());
                 return self.outputs.push_back(Output::Left);
             }
         }
@@ -169,6 +169,15 @@ impl Node {
 
     fn report(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
+    }
+}
+
+/// Returns the diagnostic for an event of the ring, unless the event is routine or can come in floods.
+#[must_use]
+pub fn notable_diagnostic(event: &totem::Event) -> Option<Event> {
+    match kind_of(event) {
+        DiagnosticKind::Progress | DiagnosticKind::Dropped => None,
+        kind => Some(Event::diagnostic(kind, event.to_string())),
     }
 }
 

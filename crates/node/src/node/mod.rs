@@ -31,6 +31,7 @@ use crate::knet;
 use crate::links::Links;
 use crate::stack::{Request, Stack};
 use crate::stored::Storage;
+pub use effects::notable_diagnostic;
 pub use start::Setup;
 
 /// The process id of a node's member of the process group.
@@ -94,6 +95,7 @@ impl Node {
         self.now = now;
         match input {
             Input::Multicast(payload) => self.multicast(payload)?,
+            Input::Standby(_) if self.has_left => return Err(InputError::Leaving),
             _ if self.has_left => {}
             Input::Datagram { link, from, bytes } => {
                 if let Some(links) = &mut self.links {
@@ -195,6 +197,7 @@ impl Node {
     }
 
     /// Returns the members and the quorum, as in the last [`Event::Members`](crate::Event::Members).
+    /// After [`Output::Left`], there are no members and no quorum.
     #[must_use]
     pub fn members(&self) -> &Members {
         &self.members

@@ -43,12 +43,12 @@ pub(super) fn add_resources(
 }
 
 impl Node {
-    /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this node nor the cluster has such a resource.
-    /// This runs the scheduler, so don't call it after every input.
+    /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this node nor the cluster has such a resource,
+    /// or if the node has left. This runs the scheduler, so don't call it after every input.
     #[must_use]
     pub fn why(&self, resource: &str) -> Option<Explanation> {
         explain(
-            self.stack.manager()?,
+            self.stack.manager().filter(|_| !self.has_left)?,
             self.supervisor.as_ref()?.placement(),
             resource,
         )

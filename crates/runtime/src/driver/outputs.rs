@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use ringwright_node::unstable::{Effect, stack_effect};
+use ringwright_node::unstable::{Effect, notable_diagnostic, stack_effect};
 use ringwright_node::{Node, Output, Transmit};
 use ringwright_totem::{self as totem, Event, NodeId, Target, group};
 use tokio::task::yield_now;
@@ -215,6 +215,9 @@ impl<T: Transport> Driver<T> {
 
     fn on_event(&mut self, event: Event) {
         self.log.event(&event);
+        if let Some((node, diagnostic)) = self.node.as_ref().zip(notable_diagnostic(&event)) {
+            self.news.publish(node.stack().config().me().0, &diagnostic);
+        }
         match event {
             Event::ConfigTooOld { own, highest } => {
                 self.reason = Some(Ended::ConfigTooOld { own, highest });
