@@ -142,7 +142,7 @@ impl Config {
         self
     }
 
-    /// Makes the node a member of the process group with this name of up to 127 bytes. All members get the group's
+    /// Makes the node a member of the process group with this name of up to 128 bytes. All members get the group's
     /// [messages](crate::Input::Multicast) in the same order, with or without quorum. Default: no group.
     pub fn group(mut self, name: &str) -> Self {
         self.group = Some(name.into());

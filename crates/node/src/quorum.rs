@@ -11,7 +11,8 @@ use ringwright_totem::quorum::Options;
 /// votequorum(5).
 ///
 /// The rule and the peers must be the same on all nodes, or both sides of a cut may have quorum. Nodes with resources report a difference
-/// as an error in their logs and in the answers of `why`, but keep running.
+/// as a [diagnostic](crate::DiagnosticKind::QuorumDiffers) and in the answers of `why`, but keep
+/// running. They don't compare [`wait_for_all`](Self::wait_for_all).
 ///
 /// # Two nodes
 ///

@@ -13,8 +13,8 @@ use crate::{Ended, Node};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum JoinError {
-    /// The group's name has more than 127 bytes.
-    #[error("the group's name is longer than 127 bytes")]
+    /// The group's name has more than 128 bytes.
+    #[error("the group's name is longer than 128 bytes")]
     NameTooLong,
     /// The node has 4096 sessions and replicas already.
     #[error("a node has at most 4096 sessions and replicas")]

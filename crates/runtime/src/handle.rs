@@ -32,8 +32,8 @@ pub enum RequestError {
     /// The node rejected the request; nothing changed.
     #[error("{0}")]
     Rejected(Rejected),
-    /// The process group's name is longer than 127 bytes.
-    #[error("the group's name is longer than 127 bytes")]
+    /// The process group's name is longer than 128 bytes.
+    #[error("the group's name is longer than 128 bytes")]
     GroupName,
     /// The new configuration lists the node with this id without an address; nothing changed.
     #[error("the configuration has no address for node {0}")]
@@ -138,7 +138,7 @@ impl NodeHandle {
     /// Waits until the node has started. If the future is dropped, the process leaves the group again.
     ///
     /// # Errors
-    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
+    /// If the name is longer than 128 bytes, the process is in the group already, or the node has ended.
     pub async fn join_group(
         &self,
         group: impl TryInto<GroupName>,
@@ -156,7 +156,7 @@ impl NodeHandle {
     /// Waits until the node has started. If the future is dropped, the process leaves the group again.
     ///
     /// # Errors
-    /// If the name is longer than 127 bytes, the process is in the group already, or the node has ended.
+    /// If the name is longer than 128 bytes, the process is in the group already, or the node has ended.
     pub async fn join_as(
         &self,
         pid: u32,

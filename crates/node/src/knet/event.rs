@@ -291,7 +291,8 @@ impl DropReason {
     pub fn describe(self) -> alloc::string::String {
         match self {
         Self::Credentials => {
-            "its key, crypto_cipher or crypto_hash differs from this node's".into()
+            "its key, crypto_cipher or crypto_hash differs from this node's (or, if it is \
+             embedded, its cluster name)".into()
         }
         Self::Malformed => "malformed".into(),
         Self::Node => "its node is not in the nodelist".into(),

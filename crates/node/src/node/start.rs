@@ -128,7 +128,7 @@ impl Node {
         let state = state.transpose()?.unwrap_or_default();
         let group = config.group.as_deref().map(GroupName::try_from).transpose();
         let group =
-            group.map_err(|_| StartError::invalid("the group's name is longer than 127 bytes"))?;
+            group.map_err(|_| StartError::invalid("the group's name is longer than 128 bytes"))?;
         let links = Links::new(config.links(ring.timing())?, &seed, now, since_1970);
         let seed = xxh3_64(&seed);
         let stable = Stable {

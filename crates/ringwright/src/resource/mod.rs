@@ -27,6 +27,12 @@
 //! [`Builder::token_timeout`] shortens the long times. [`Node::shutdown`] and [`Node::set_standby`]
 //! wait for no timer.
 //!
+//! Two things make a failover slower. After a node has stalled or been cut off, its leases grow for
+//! about a minute, to at most 2 s more than in a patient ring, which is about 10 s for three nodes.
+//! And a member that declares no resources at all confirms no leases, so with such a third node a
+//! failover takes about 9 s. Give that node the same resources, with a location of
+//! `-Score::INFINITY`.
+//!
 //! If a cluster starts while a node is missing, the first resources start after about 15 s. The missing node may hold leases of which the
 //! others know nothing, so they wait for the longest possible lease.
 
@@ -245,7 +251,7 @@ impl Node {
     /// The call needs no quorum. It also returns when another call reverses it. If the future is dropped, the request may stay in force.
     ///
     /// # Errors
-    /// If the node has ended.
+    /// If the node has ended. On a node without resources, the call does nothing, and never fails.
     pub async fn set_standby(&self, is_on: bool) -> Result<(), Ended> {
         // A node without resources has nothing to move.
         let Some(queue) = &self.standby else {

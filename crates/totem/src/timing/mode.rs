@@ -10,11 +10,12 @@ use ringwright_map::VecMap;
 
 use crate::NodeId;
 
-/// The operator's choice: `totem.failure_detection`.
+/// How quickly a silent node is excluded; `totem.failure_detection` in corosync.conf.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum FailureDetection {
-    /// Fast, unless any member has a [`Cause`] to be patient.
+    /// Fast, unless a member needs corosync's timeouts: for example, it runs corosync, has a token
+    /// timeout or a `two_node` rule, or has a resource that isn't leased.
     #[default]
     Auto,
     /// Always corosync's timeouts.
@@ -25,9 +26,11 @@ pub enum FailureDetection {
 
 impl FailureDetection {
     /// The values in corosync.conf, in the order of the variants.
+    #[doc(hidden)]
     pub const WORDS: &[&str] = &["auto", "patient", "fast"];
 
     /// Returns the choice with this value in corosync.conf.
+    #[doc(hidden)]
     #[must_use]
     pub fn from_word(word: &str) -> Option<Self> {
         let all = [Self::Auto, Self::Patient, Self::Fast];
@@ -35,6 +38,7 @@ impl FailureDetection {
     }
 
     /// Returns the value in corosync.conf.
+    #[doc(hidden)]
     #[must_use]
     pub fn word(self) -> &'static str {
         Self::WORDS[self as usize]
