@@ -1,8 +1,8 @@
 //! A ring id identifies one membership, and a node installs it at most once, even across restarts.
 //!
-//! This holds even if the representative has lost its stored ring sequence. Within one incarnation
-//! of a node, ring sequences increase until they wrap around at the maximum. Source: "The Totem
-//! single-ring ordering and membership protocol", section 5 (ring ids are unique).
+//! This holds even if the representative has lost its stored ring sequence. While a node keeps
+//! its store, its ring sequences increase until they wrap around at the maximum; fencing tokens
+//! rely on that. Source: "The Totem single-ring ordering and membership protocol", section 5.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +11,7 @@ use ringwright_totem::ring::RING_SEQ_MAX;
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};
+use crate::script::Store;
 use crate::settings::Settings;
 
 const PROPERTY: &str = "ring_ids";
@@ -22,6 +23,9 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     let mut last = BTreeMap::new();
     for record in &history.records {
         let (at, incarnation) = (record.at, record.incarnation);
+        if matches!(record.kind, RecordKind::Started(Store::Lost)) {
+            last.remove(&incarnation.node);
+        }
         let RecordKind::Event(Event::Regular(ring)) = &record.kind else {
             continue;
         };
@@ -40,7 +44,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
             at,
             || format!("{incarnation} installed {} again", ring.ring_id),
         )?;
-        let before = last.insert(incarnation, ring.ring_id.seq);
+        let before = last.insert(incarnation.node, ring.ring_id.seq);
         let has_wrapped = before.is_some_and(|seq| seq > RING_SEQ_MAX);
         ensure(
             has_wrapped || before < Some(ring.ring_id.seq),
@@ -62,7 +66,6 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
 mod tests {
     use super::super::forge::HistoryBuilder;
     use super::*;
-    use crate::script::Store;
 
     #[test]
     fn an_id_for_two_memberships_is_found() {
@@ -74,6 +77,17 @@ mod tests {
             check(&f.history, &f.settings).unwrap_err().property,
             PROPERTY
         );
+    }
+
+    #[test]
+    fn a_sequence_only_falls_after_the_loss_of_the_store() {
+        for store in [Store::Kept, Store::Lost] {
+            let mut f = HistoryBuilder::ring_of(1);
+            f.restart(1, store)
+                .transitional(1, 3, &[])
+                .regular(1, 3, &[1]);
+            assert_eq!(check(&f.history, &f.settings).is_ok(), store == Store::Lost);
+        }
     }
 
     #[test]
