@@ -41,8 +41,8 @@ pub mod manager {
     };
 }
 
-/// The part of a [`Node`](crate::Node) above its links, which is the part that a journal records.
-/// Only the node changes it.
+/// Shares one ring among the programs' groups, the resource manager and replication. This is the
+/// part of a [`Node`](crate::Node) that a journal records. Only the node changes it.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stack {

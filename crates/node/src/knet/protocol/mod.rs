@@ -41,7 +41,7 @@ const MESSAGE_LEN_MIN: usize = 13;
 /// Range of the target within a message, a u32 in the sender's byte order.
 const TARGET: core::ops::Range<usize> = 9..13;
 
-/// All links of one node. See the [crate's documentation](crate) for its use.
+/// All links of one node. The documentation of the module `knet` shows its use.
 #[derive(Debug)]
 pub struct Knet {
     /// The configuration in force.
