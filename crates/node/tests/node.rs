@@ -305,7 +305,11 @@ fn a_stuck_disk_delays_a_start_but_no_failover() {
     let (old, _) = cluster.fail_over(|it, old| _ = it.processes.remove(&old));
     cluster.start(old);
     cluster.pass(5);
-    assert!(!cluster.processes[&old].node.members().is_quorate);
+    assert_eq!(
+        cluster.processes[&old].rings,
+        [],
+        "a ring precedes its stored sequence"
+    );
     cluster.stuck_disks.clear();
     cluster.until(|it| it.processes[&old].node.members().is_quorate);
 }
