@@ -65,7 +65,7 @@ use voters::VoterChanges;
 /// let mut replica = Replica::new(Config::new(1, [1, 2, 3], 0x5eed), Log::default(), now);
 /// replica.on_members(now, &[1].into());
 /// assert!(!replica.serves());
-/// assert_eq!(replica.status().awaited, [2, 3].into());
+/// assert_eq!(replica.status().awaited, [2.into(), 3.into()].into());
 /// ```
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
