@@ -1,7 +1,7 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! This crate has the two types that the ring and the replicas share, so that neither depends on the
-//! other: [`NodeId`] and [`VecMap`].
+//! This crate has the two types that the ring and the replicas share, so that neither depends on
+//! the other: [`NodeId`] and [`VecMap`].
 //!
 //! [`VecMap`] is a sorted map in a vector. It has the order, the methods and the encoding of a `BTreeMap`, as far as ringwright uses them.
 //!

@@ -176,7 +176,7 @@ pub enum InputError {
     /// Too many messages wait to be sent, or the node waits for [`Input::Stored`]. Try again after the next event of the group.
     #[error("the node can't take a message now")]
     Busy,
-    /// The node is leaving, and sends no more messages; or it has left, and takes no standby either.
+    /// The node is leaving, and sends no more messages. Once it has left, it refuses standby too.
     #[error("the node is leaving")]
     Leaving,
     /// The time is earlier than the time of the last input.

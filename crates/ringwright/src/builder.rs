@@ -285,9 +285,9 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Sets the token timeout (corosync's `token`), after which the ring counts as broken. Default: 3 s.
-    /// As in corosync, 650 ms are added for each node beyond two, and the sum must be at least
-    /// 30 ms. It must be the same on all nodes.
+    /// Sets the token timeout (corosync's `token`), after which the ring counts as broken.
+    /// Default: 3 s. As in corosync, 650 ms are added for each node beyond two, and the sum must be
+    /// at least 30 ms. It must be the same on all nodes.
     ///
     /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
     /// excludes a silent node. Leases last for both times together.

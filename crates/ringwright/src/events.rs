@@ -50,8 +50,8 @@ impl Node {
     /// ```
     ///
     /// The events of a group go to its [session](Node::join_group) instead. The reader also gets
-    /// [diagnostics](crate::Diagnostic), except the kinds `Progress` and `Dropped`, which only go to
-    /// `tracing`.
+    /// [diagnostics](crate::Diagnostic), except the kinds `Progress` and `Dropped`, which only go
+    /// to `tracing`.
     #[must_use]
     pub fn events(&self) -> Events {
         let history = self.runtime.news().history.clone();

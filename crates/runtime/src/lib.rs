@@ -3,8 +3,8 @@
 //! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Launch`] starts the event loop, and
 //! [`NodeHandle`] talks to it.
 //!
-//! - [`KnetTransport`] gives sockets to the node's links. [`Udp`] carries the ring's bare frames, as
-//!   corosync's `udpu` and `udp` do.
+//! - [`KnetTransport`] gives sockets to the node's links. [`Udp`] carries the ring's bare
+//!   frames, as corosync's `udpu` and `udp` do.
 //! - [`Store`] keeps the state that survives a restart. [`FileStore`] uses corosync's own files.
 //! - [`platform`] is the only module that knows the operating system, and [`host`] lets a simulation replace the machine.
 //!

@@ -172,7 +172,7 @@ impl Node {
     }
 }
 
-/// Returns the diagnostic for an event of the ring, unless the event is routine or can come in floods.
+/// Returns the diagnostic for a ring's event, unless the event is routine or can come in floods.
 #[must_use]
 pub fn notable_diagnostic(event: &totem::Event) -> Option<Event> {
     match kind_of(event) {

@@ -43,8 +43,9 @@ pub(super) fn add_resources(
 }
 
 impl Node {
-    /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this node nor the cluster has such a resource,
-    /// or if the node has left. This runs the scheduler, so don't call it after every input.
+    /// Explains why a resource is where it is, or runs nowhere. Returns `None` if neither this
+    /// node nor the cluster has such a resource, or if the node has left. This runs the scheduler,
+    /// so don't call it after every input.
     #[must_use]
     pub fn why(&self, resource: &str) -> Option<Explanation> {
         explain(

@@ -96,7 +96,7 @@ impl Status {
     }
 }
 
-/// Converts the numbers of nodes, as the replicas' formats have them, to the ids of the promised API.
+/// Converts nodes' numbers, as the replicas' formats have them, to the ids of the promised API.
 #[must_use]
 pub fn node_ids(nodes: &BTreeSet<u32>) -> BTreeSet<NodeId> {
     nodes.iter().copied().map(NodeId).collect()

@@ -10,11 +10,11 @@
 //! let node = Node::builder(1)
 //!     .peers([(1, "app-0.app:7400"), (2, "app-1.app:7400"), (3, "app-2.app:7400")])
 //!     .key(secret).store(directory).replication().start().await?;
-//! let locks = node.replica("locks", Locks::default()).await?;   // the same on every node
-//! let guard = node.campaign("indexer").await?.elected().await?;         // returns once this node leads
-//! locks.apply(command).guard(&guard).await?;                       // refused if it no longer leads
-//! let mut mine = node.shards("shards", 0..48).await?;           // each shard has at most one owner
-//! node.add_peer(4, "app-3.app:7400").await?;                    // the cluster grows while it runs
+//! let locks = node.replica("locks", Locks::default()).await?;    // the same on every node
+//! let guard = node.campaign("indexer").await?.elected().await?;  // returns once this node leads
+//! locks.apply(command).guard(&guard).await?;                     // refused if it no longer leads
+//! let mut mine = node.shards("shards", 0..48).await?;            // each shard has at most one owner
+//! node.add_peer(4, "app-3.app:7400").await?;                     // the cluster grows while it runs
 //! # Ok(())
 //! # }
 //! ```

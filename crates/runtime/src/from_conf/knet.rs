@@ -1,4 +1,5 @@
-//! Builds the [`KnetTransport`] transport from a corosync.conf with `transport: knet`: the links, their timers, and the key.
+//! Builds the [`KnetTransport`] from a corosync.conf with `transport: knet`: the links, their
+//! timers, and the key.
 
 use std::fs::File;
 use std::io::{self, Read};

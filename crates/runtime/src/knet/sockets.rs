@@ -41,7 +41,7 @@ const TIMED_PERIOD: u64 = 127;
 /// The link, destination and type of a datagram.
 type Path = (u8, SocketAddr, PacketType);
 
-/// The open sockets of a [`KnetTransport`] transport.
+/// The open sockets of a [`KnetTransport`].
 #[derive(Debug)]
 pub struct LinkSockets {
     /// The UDP sockets.
