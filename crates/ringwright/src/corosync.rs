@@ -17,7 +17,7 @@
 use std::path::Path;
 
 use ringwright_runtime::from_conf::{self, Settings};
-use ringwright_runtime::{FileStore, Launch, Reader, host};
+use ringwright_runtime::{FileStore, Launch, Reader, files, host, observer};
 use ringwright_totem::{Event, NodeId};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
@@ -43,12 +43,17 @@ pub struct Conf(Settings);
 impl Conf {
     /// Reads the settings of node `me`, resolves the names in the nodelist, and reads the key file.
     ///
+    /// Under `ringwright-turmoil`, the names are those of the simulated hosts. Both files are looked
+    /// for on the simulated disk. If they aren't there, a corosync.conf outside `/etc` is read from
+    /// the real disk, and all hosts get the same key.
+    ///
     /// # Errors
     /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve, or `me` isn't listed.
     pub async fn read(path: impl AsRef<Path>, me: impl Into<NodeId>) -> Result<Self, ConfError> {
+        observer::tell(observer::Event::NodeStarts);
         let me = me.into().0;
         let name = path.as_ref().display().to_string();
-        let bytes = std::fs::read(path).map_err(|error| ConfError(format!("{name}: {error}")))?;
+        let bytes = files::read_configuration(path.as_ref()).map_err(|error| ConfError(format!("{name}: {error}")))?;
         let mut config = from_conf::parse(&name, bytes)
             .accepted()
             .map_err(ConfError::new)?;

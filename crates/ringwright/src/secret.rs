@@ -7,7 +7,7 @@ use std::path::Path;
 
 use ringwright_node::unstable::knet::{Cipher, Credentials, Hash, Key, Suite};
 use ringwright_runtime::private_files::with_path;
-use ringwright_runtime::{host, platform};
+use ringwright_runtime::{files, host, platform};
 use zeroize::Zeroizing;
 
 /// The length of a newly generated secret, in bytes.
@@ -26,11 +26,17 @@ pub(crate) fn public_credentials(name: &str) -> Credentials {
 /// If the file doesn't exist, it is created with 32 random bytes, readable only by this user; on Windows, it gets the permissions of its
 /// directory. Copy it to the other machines before their first start.
 ///
+/// Under `ringwright-turmoil`, the file is on the simulated disk, and all hosts without the file
+/// get the same secret.
+///
 /// # Errors
 ///
 /// Fails if the file can't be read or created.
 pub fn key_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     let path = path.as_ref();
+    if let Some(secret) = files::simulated_key(path) {
+        return Ok(secret);
+    }
     let read = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             create(path).and_then(|()| fs::read(path))

@@ -168,6 +168,27 @@ pub fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     disk().map_or_else(|| private_files::read(path), |disk| Ok(disk.read(path)))
 }
 
+/// Reads a configuration file. A simulated machine looks on its own disk first. It may then read a
+/// real file, which a test has brought along, but never a file in the real `/etc`.
+pub fn read_configuration(path: &Path) -> io::Result<Vec<u8>> {
+    match disk().map(|disk| disk.read(path)) {
+        Some(Some(bytes)) => Ok(bytes),
+        Some(None) if path.starts_with("/etc") => Err(io::Error::new(
+            io::ErrorKind::NotFound,
+            "the simulated disk has no such file, and a simulation doesn't read the real /etc",
+        )),
+        _ => fs::read(path),
+    }
+}
+
+/// Returns the content of a key file on a simulated machine; `None` on a real machine. All
+/// simulated machines without such a file get the same key, so that no test needs a real secret.
+pub fn simulated_key(path: &Path) -> Option<Vec<u8>> {
+    /// The length of the keys of `corosync-keygen`, in bytes.
+    const LEN: usize = 256;
+    disk().map(|disk| disk.read(path).unwrap_or_else(|| vec![7; LEN]))
+}
+
 /// Opens a file for reading and, if permitted, writing; `None` if it doesn't exist.
 pub fn open(path: &Path) -> io::Result<Option<File>> {
     let Some(disk) = disk() else {

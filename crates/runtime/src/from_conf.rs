@@ -11,7 +11,7 @@ use ringwright_conf::{Config, InvalidConfig, Transport};
 use ringwright_totem::NodeId;
 use tokio::net::lookup_host;
 
-use crate::{MulticastGroup, Network, Udp};
+use crate::{MulticastGroup, Network, Udp, host};
 
 pub use ringwright_conf::parse;
 #[doc(inline)]
@@ -30,7 +30,7 @@ pub struct Settings {
     pub state_dir: PathBuf,
 }
 
-/// Resolves the names in the nodelist with the system's resolver.
+/// Resolves the names in the nodelist with the system's resolver, or with a simulated machine's.
 ///
 /// # Errors
 ///
@@ -45,12 +45,12 @@ pub async fn resolve(config: &mut Config) -> Result<(), InvalidConfig> {
         .collect();
     let mut found = BTreeMap::new();
     for name in names {
-        let addresses = lookup_host((name.as_str(), 0)).await;
-        let addresses: Vec<_> = addresses
-            .into_iter()
-            .flatten()
-            .map(|address| address.ip())
-            .collect();
+        let addresses: Vec<_> = if let Some(machine) = host::simulated() {
+            machine.resolve(&name).into_iter().collect()
+        } else {
+            let sockets = lookup_host((name.as_str(), 0)).await.into_iter().flatten();
+            sockets.map(|socket| socket.ip()).collect()
+        };
         found.insert(name, addresses);
     }
     let found = |name: &str| found.get(name).cloned().unwrap_or_default();

@@ -325,6 +325,19 @@ impl Disk {
         self.damage(&mut Rng::new(seed), Vec::truncate);
     }
 
+    /// Creates or replaces a file, such as `/etc/corosync/corosync.conf`, and makes all files
+    /// durable. Do this before the program reads the file.
+    ///
+    /// # Panics
+    /// Panics while the disk is [full](Self::set_full).
+    pub fn put(&self, path: impl AsRef<Path>, bytes: impl AsRef<[u8]>) {
+        let path = path.as_ref();
+        host::Disk::set_len(self, path, 0)
+            .and_then(|()| host::Disk::write(self, path, 0, bytes.as_ref()))
+            .expect("the disk has room");
+        self.flush();
+    }
+
     /// Changes the bytes of a file, as a faulty disk does. Do this while the machine is off.
     ///
     /// # Panics

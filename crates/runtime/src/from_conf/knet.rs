@@ -13,7 +13,7 @@ use ringwright_totem::NodeId;
 use zeroize::Zeroizing;
 
 use super::{ConfError, links_of};
-use crate::{KnetTransport, Network};
+use crate::{KnetTransport, Network, files};
 
 /// Returns the transport of node `me`, and its address on the first link.
 pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), ConfError> {
@@ -70,6 +70,10 @@ fn read(path: &Path) -> Result<Key, String> {
         )
     };
     let contents = || -> io::Result<Zeroizing<Vec<u8>>> {
+        if let Some(mut bytes) = files::simulated_key(path) {
+            bytes.truncate(knet::crypto::KEY_LEN_MAX);
+            return Ok(Zeroizing::new(bytes));
+        }
         let mut bytes = Zeroizing::new(Vec::with_capacity(knet::crypto::KEY_LEN_MAX));
         let max = u64::try_from(knet::crypto::KEY_LEN_MAX).unwrap_or(u64::MAX);
         File::open(path)?.take(max).read_to_end(&mut bytes)?;
