@@ -53,7 +53,8 @@ impl Conf {
         observer::tell(observer::Event::NodeStarts);
         let me = me.into().0;
         let name = path.as_ref().display().to_string();
-        let bytes = files::read_configuration(path.as_ref()).map_err(|error| ConfError(format!("{name}: {error}")))?;
+        let bytes = files::read_configuration(path.as_ref())
+            .map_err(|error| ConfError(format!("{name}: {error}")))?;
         let mut config = from_conf::parse(&name, bytes)
             .accepted()
             .map_err(ConfError::new)?;

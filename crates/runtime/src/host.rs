@@ -38,6 +38,10 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Returns the address of a host's name, if it has one now.
     fn resolve(&self, name: &str) -> Option<IpAddr>;
 
+    /// Lets the machine answer for a floating address for so long from now. A time of zero removes
+    /// the address, or only says that the address exists.
+    fn hold_address(&self, address: IpAddr, time: Duration);
+
     /// Returns the machine's disk.
     fn disk(&self) -> Arc<dyn Disk>;
 

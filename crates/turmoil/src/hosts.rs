@@ -13,6 +13,7 @@ use tokio::task::spawn_local;
 use turmoil::Sim;
 
 use crate::disk::Disk;
+use crate::net::routes;
 use crate::pause::Pause;
 use crate::process::{self, Program};
 use crate::system::System;
@@ -77,6 +78,7 @@ impl SimHosts {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         panics::install_hook();
+        routes::reset(seed);
         Self(Rc::new(RefCell::new(Machines {
             systems: BTreeMap::new(),
             clock_error: 0,

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | look for faults that make your program fail | [`Search`] |
 //! | test orderly stops and rolling upgrades | [`shutdown_signal`], [`is_upgraded`] |
+//! | connect clients and servers, also at a floating address | [`net`] |
 //! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
@@ -22,6 +23,7 @@ mod disk;
 mod entropy;
 mod hosts;
 mod logs;
+pub mod net;
 mod panics;
 mod pause;
 mod process;

@@ -17,6 +17,7 @@ use ringwright_runtime::watch;
 use tokio::task::AbortHandle;
 
 use crate::disk::Disk;
+use crate::net::routes;
 use crate::pause::{Pause, TaskBlocker};
 
 /// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the process while it does so, unless the other
@@ -168,7 +169,7 @@ pub struct System {
     /// The name of the host.
     pub(crate) name: Arc<str>,
     /// The only address that sockets may have; `None` for any.
-    address: Option<IpAddr>,
+    pub(crate) address: Option<IpAddr>,
     /// How much faster than the simulation's clock this machine's clock runs, in parts per million.
     clock_error: i32,
     /// The seed of the steps of the time of day; `None` if the time of day is right.
@@ -343,6 +344,7 @@ impl System {
             self.disk.end_process(&mut state.rng);
         } else {
             self.disk.lose_power(&mut state.rng);
+            self.address.into_iter().for_each(routes::release_all);
         }
     }
 }
@@ -373,6 +375,12 @@ impl host::SimulatedMachine for System {
     fn resolve(&self, name: &str) -> Option<IpAddr> {
         let alias = self.state().aliases.get(name).copied();
         Some(alias.unwrap_or_else(|| turmoil::lookup(name)))
+    }
+
+    fn hold_address(&self, address: IpAddr, time: Duration) {
+        if let Some(own) = self.address {
+            routes::hold(address, own, time);
+        }
     }
 
     fn disk(&self) -> Arc<dyn host::Disk> {

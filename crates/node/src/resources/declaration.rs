@@ -358,6 +358,14 @@ pub struct Declaration {
 }
 
 impl Declaration {
+    /// Returns the name and the IP address of each valid floating address.
+    pub fn addresses(&self) -> impl Iterator<Item = (&str, IpAddr)> {
+        self.resources.iter().filter_map(|resource| {
+            let address = resource.address.as_ref()?.split('/').next()?;
+            Some((resource.name(), address.parse().ok()?))
+        })
+    }
+
     /// Returns true if the node needs no resource manager.
     #[must_use]
     pub fn is_empty(&self) -> bool {

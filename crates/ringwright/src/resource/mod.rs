@@ -108,7 +108,7 @@ impl Declared {
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
-        let runner = Runner::new(NodeId(me), self.agents.clone(), self.fence.clone());
+        let runner = Runner::new(NodeId(me), self);
         Ok(Some(Prepared {
             supervisor,
             runner,
@@ -182,7 +182,7 @@ impl<K> Builder<K> {
     /// A host without a carrier takes nothing over, even if it has quorum. A start fails while another host answers for the address, and is
     /// retried after growing pauses. Errors may name parameters of Pacemaker's `IPaddr2`, which only the daemon can set.
     ///
-    /// Under `ringwright-turmoil`, on any system, the address is placed like any other resource, but no packets are routed to it.
+    /// Under `ringwright-turmoil`, on any system, the sockets of its module `net` reach the holder.
     #[cfg(feature = "floating-address")]
     pub fn floating_address(mut self, name: &str, address: &str) -> Self {
         self.settings

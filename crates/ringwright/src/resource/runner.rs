@@ -2,6 +2,7 @@
 //! runtime.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -14,6 +15,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 use tracing::{error, warn};
 
+use super::Declared;
 use super::agent::{Call, FenceCallback, Result, SharedAgent};
 use super::guard::{Lease, ResourceGuard};
 
@@ -37,6 +39,8 @@ pub(super) struct Runner {
     me: NodeId,
     /// The queue to each agent's task, by the resource's name. It never has more than one order.
     agents: BTreeMap<String, mpsc::UnboundedSender<Order>>,
+    /// The floating addresses of a simulated machine, by their names. Empty on a real machine.
+    simulated_addresses: BTreeMap<String, IpAddr>,
     /// The program's function for fencing.
     fence: Option<FenceCallback>,
     /// The program's runtime.
@@ -57,11 +61,14 @@ pub(super) struct Runner {
 
 impl Runner {
     /// Starts a task for each agent on the current runtime.
-    pub(super) fn new(
-        me: NodeId,
-        agents: BTreeMap<String, SharedAgent>,
-        fence: Option<FenceCallback>,
-    ) -> Self {
+    pub(super) fn new(me: NodeId, declared: &Declared) -> Self {
+        let mut simulated_addresses = BTreeMap::new();
+        if let Some(machine) = host::simulated() {
+            for (name, address) in declared.declaration.addresses() {
+                machine.hold_address(address, Duration::ZERO);
+                simulated_addresses.insert(name.to_owned(), address);
+            }
+        }
         let (sender, messages) = mpsc::channel(MESSAGES_MAX);
         let start = |(name, agent): (String, SharedAgent)| {
             let (queue, orders) = mpsc::unbounded_channel();
@@ -71,8 +78,9 @@ impl Runner {
         Self {
             me,
             is_on_standby: false,
-            agents: agents.into_iter().map(start).collect(),
-            fence,
+            agents: declared.agents.clone().into_iter().map(start).collect(),
+            simulated_addresses,
+            fence: declared.fence.clone(),
             runtime: tokio::runtime::Handle::current(),
             leases: BTreeMap::new(),
             callers: Vec::new(),
@@ -114,16 +122,32 @@ impl Runner {
             until.since(Instant::ZERO)
         };
         let Some(lease) = self.leases.get(&resource) else {
+            self.tell_simulation(clock, &resource, until);
             self.leases
                 .insert(resource, Arc::new(Lease::new(clock, until)));
             return;
         };
         let was_valid = lease.set_end(until);
+        if was_valid {
+            self.tell_simulation(clock, &resource, until);
+        }
         if until.is_zero() {
             self.leases.remove(&resource);
         } else if !was_valid {
             // The process was paused between the supervisor's decision and this renewal.
             node.end_leases(Some(&resource));
+        }
+    }
+
+    /// Tells a simulated machine that a resource's lease now ends at `until`, on the node's clock.
+    fn tell_simulation(&self, clock: Clock, resource: &str, until: Duration) {
+        // An unleased resource has no end of its lease.
+        let Some(machine) = host::simulated().filter(|_| until != Duration::MAX) else {
+            return;
+        };
+        let time = clock.after(until) - tokio::time::Instant::now();
+        if let Some(&address) = self.simulated_addresses.get(resource) {
+            machine.hold_address(address, time);
         }
     }
 

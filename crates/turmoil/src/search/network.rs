@@ -13,6 +13,7 @@ use turmoil::{LinkIter, Sim};
 
 use super::fault::{Fault, HostList};
 use super::traffic::{digest, identify};
+use crate::net::routes::{self, Reach};
 use crate::timeline::{Packet, PacketKind};
 
 /// The first retransmission timeout besides the round trip, as on Linux.
@@ -128,7 +129,14 @@ impl Link {
             let mut rng = Rng::new(seed ^ digest(&packet) ^ position);
             // In turmoil, the answer to a SYN doesn't cross the network, so the SYN needs both directions.
             let is_cut = path.is_cut || packet.kind == PacketKind::Syn && back.is_cut;
-            if is_leaving && !is_cut && !rng.chance(path.loss) {
+            // A segment for a floating address follows the address, and not the former holder.
+            let reach = match packet.kind {
+                PacketKind::Data | PacketKind::Fin => routes::transmit(packet.from, now),
+                _ => Reach::Peer,
+            };
+            if reach == Reach::NextHolder {
+                held.progress = Progress::Lost;
+            } else if is_leaving && !is_cut && reach == Reach::Peer && !rng.chance(path.loss) {
                 let earliest = if rng.chance(path.late.0) {
                     path.late.1
                 } else {
@@ -307,7 +315,11 @@ impl Network {
                 let awaits_retransmission =
                     matches!(held.progress, Progress::Leaves(at) if at > now);
                 held.is_from_kill |= index >= first_new;
-                if !has_power && (index >= first_new || awaits_retransmission) {
+                // A kernel closes the connections, but data come from the process's destructors.
+                let is_close = matches!(held.packet.kind, PacketKind::Fin | PacketKind::Reset);
+                if index >= first_new && !(has_power && is_close)
+                    || !has_power && awaits_retransmission
+                {
                     held.progress = Progress::Lost;
                 }
             }
