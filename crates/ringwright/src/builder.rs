@@ -469,7 +469,7 @@ impl Settings {
                 #[cfg(feature = "resources")]
                 resources: self
                     .resources
-                    .prepare(self.me, &places, self.quorum)
+                    .prepare(&self.name, self.me, &places, self.quorum)
                     .await
                     .map_err(BuildError::Invalid)?,
                 settings: self,

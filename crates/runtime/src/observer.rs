@@ -22,6 +22,13 @@ pub enum Event<'a> {
         /// The fencing token; `None` if the ownership has ended.
         token: Option<u64>,
     },
+    /// The resource with this name has changed on this host.
+    Resource(&'a str, ResourceChange<'a>),
+    /// The node has stopped its resources for standby, or is no longer on standby.
+    Standby(bool),
+    /// The node calls the program's function to fence the node with this id. The second field is
+    /// `None` at the call, and then has the function's result.
+    Fencing(u32, Option<Result<(), &'a str>>),
     /// The program has opened a replica.
     ReplicaOpened,
     /// A replica of the program is ready for commands.
@@ -34,6 +41,36 @@ pub enum Event<'a> {
     ReplicasDiffer(&'a str),
     /// The program has reached the condition with this name.
     Reached(&'a str),
+}
+
+/// A change of one resource on one host.
+#[derive(Clone, Copy, Debug)]
+pub enum ResourceChange<'a> {
+    /// A node that declares the resource starts.
+    Declared {
+        /// The name of the node's cluster.
+        cluster: &'a str,
+        /// True if the resource obeys a lease.
+        is_leased: bool,
+        /// True if the program accepts that both sides of a cut run the resource.
+        accepts_two_holders: bool,
+        /// True if a failover waits for corosync's timeouts, and perhaps for fencing.
+        fails_over_slowly: bool,
+    },
+    /// The node that has declared the resource has ended.
+    Withdrawn,
+    /// The guard of a leased resource is valid for so long from now; zero if it has ended.
+    Lease(Duration),
+    /// The agent's `start` is called.
+    Starting,
+    /// A start has succeeded, or a monitor has found the resource running.
+    Running,
+    /// A start or a monitor has failed for this reason.
+    Failed(&'a str),
+    /// The agent's `stop` is called.
+    Stopping,
+    /// A stop has succeeded, or a monitor has found the resource stopped.
+    Stopped,
 }
 
 /// Receives the events of all hosts on a thread.

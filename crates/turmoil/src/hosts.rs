@@ -17,7 +17,7 @@ use crate::net::routes;
 use crate::pause::Pause;
 use crate::process::{self, Program};
 use crate::system::System;
-use crate::{panics, tunnel};
+use crate::{panics, power, recorder, tunnel};
 
 /// The timing of [`SimHosts::pause`], which knows neither the pause's end nor the simulation's steps.
 const OPEN_PAUSE: Pause = Pause {
@@ -70,6 +70,10 @@ struct PowerGuard(System);
 impl Drop for PowerGuard {
     fn drop(&mut self) {
         self.0.switch_off();
+        recorder::with(|recorder| {
+            let now = recorder.last_time();
+            recorder.work.resources.end_process(now, &self.0.name);
+        });
     }
 }
 
@@ -79,6 +83,7 @@ impl SimHosts {
     pub fn new(seed: u64) -> Self {
         panics::install_hook();
         routes::reset(seed);
+        power::disconnect_all();
         Self(Rc::new(RefCell::new(Machines {
             systems: BTreeMap::new(),
             clock_error: 0,

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | look for faults that make your program fail | [`Search`] |
 //! | test orderly stops and rolling upgrades | [`shutdown_signal`], [`is_upgraded`] |
+//! | fence a host | [`power_cycle`] |
 //! | connect clients and servers, also at a floating address | [`net`] |
 //! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
@@ -26,8 +27,10 @@ mod logs;
 pub mod net;
 mod panics;
 mod pause;
+mod power;
 mod process;
 mod recorder;
+mod resources;
 mod search;
 mod seeds;
 mod system;
@@ -36,6 +39,7 @@ mod tunnel;
 
 pub use disk::{Disk, Files};
 pub use hosts::SimHosts;
+pub use power::power_cycle;
 pub use process::{is_upgraded, shutdown_signal};
 pub use ringwright_faults::FaultKind;
 pub use search::{Failure, Fault, Roster, Search, Summary, Trial};
@@ -44,6 +48,7 @@ pub use seeds::seeds;
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::power::PowerRequest;
     pub use crate::system::{Delivery, Outgoing, System};
 }
 

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ringwright_runtime::observer::{self, Observer};
+use ringwright_runtime::observer::{self, Observer, ResourceChange};
 use tracing::Level;
 
+use crate::resources::Resources;
 use crate::system::System;
 use crate::timeline::{Entry, Event, Item};
 
@@ -48,6 +49,10 @@ pub(crate) struct Work {
     pub(crate) commands: usize,
     /// How often something has moved to another host since the first fault.
     pub(crate) failovers: usize,
+    /// Where the resources run.
+    pub(crate) resources: Resources,
+    /// How often the power switch has switched a host off.
+    pub(crate) power_cycles: usize,
     /// The conditions that the program has reached.
     pub(crate) reached: BTreeSet<String>,
 }
@@ -143,6 +148,11 @@ impl Recorder {
         {
             self.set_time(time);
         }
+        self.last_time()
+    }
+
+    /// Returns the latest simulated time that is known, without asking turmoil.
+    pub(crate) fn last_time(&self) -> Duration {
         Duration::from_micros(self.clock.load(Ordering::Relaxed))
     }
 
@@ -189,6 +199,28 @@ impl Recorder {
         self.failure.get_or_insert((now, text));
     }
 
+    /// Fails the run if a resource has run on two hosts. Call this between steps.
+    pub(crate) fn check_resources(&mut self) {
+        if self.failure.is_none() {
+            self.failure = self.work.resources.find_two_holders();
+        }
+    }
+
+    fn on_resource(&mut self, host: &Arc<str>, name: &str, change: ResourceChange<'_>) {
+        let now = self.now();
+        let has_moved = self.work.resources.on_change(now, host, name, change);
+        self.work.failovers += usize::from(has_moved && self.has_faults);
+    }
+
+    fn on_fencing(&mut self, host: Arc<str>, node: u32, result: Option<Result<(), &str>>) {
+        let text = match result {
+            None => format!("begins to fence node {node}"),
+            Some(Ok(())) => format!("takes node {node} for fenced"),
+            Some(Err(why)) => format!("fails to fence node {node}: {why}"),
+        };
+        self.push(host, Event::Fencing(text));
+    }
+
     fn on_event(&mut self, event: observer::Event<'_>) {
         use observer::Event as E;
         if self.is_dropping_tasks() {
@@ -217,11 +249,17 @@ impl Recorder {
                 };
                 let last = token.and_then(|_| self.owners.insert(item.clone(), host.clone()));
                 if last.is_some_and(|last| last != host) {
-                    self.work.failovers += usize::from(self.has_faults);
+                    // A resource only counts once its start has succeeded.
+                    let is_resource = group.starts_with("resource ");
+                    self.work.failovers += usize::from(self.has_faults && !is_resource);
                     self.triggers.insert((Trigger::Failover, host.clone()));
                 }
                 self.push(host, Event::Ownership(item, token));
             }
+            E::Resource(name, change) => self.on_resource(&host, name, change),
+            E::Standby(true) => _ = self.work.resources.standby.insert(host),
+            E::Standby(false) => _ = self.work.resources.standby.remove(&host),
+            E::Fencing(node, result) => self.on_fencing(host, node, result),
             E::ReplicaOpened => self.work.has_replica = true,
             E::ReplicaReady => self.work.was_ready = true,
             E::CommandsSent => {

@@ -19,6 +19,7 @@ use tokio::task::AbortHandle;
 use crate::disk::Disk;
 use crate::net::routes;
 use crate::pause::{Pause, TaskBlocker};
+use crate::power::PowerRequest;
 
 /// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the process while it does so, unless the other
 /// tasks leave each other alone. So after a panic, our tasks are cancelled in advance, and leaked instead of dropped.
@@ -103,6 +104,8 @@ struct State {
     tasks: Vec<AbortHandle>,
     /// True while the process is being killed, which leaves the page cache as it is.
     keeps_power: bool,
+    /// The requests to switch this machine off that the simulator hasn't taken yet.
+    power_requests: Vec<PowerRequest>,
     /// Host names that resolve to another address than the turmoil host of that name.
     aliases: BTreeMap<String, IpAddr>,
     /// The machine's source of randomness.
@@ -194,6 +197,7 @@ impl System {
             panic: None,
             tasks: Vec::new(),
             keeps_power: false,
+            power_requests: Vec::new(),
             aliases: BTreeMap::new(),
             rng,
         };
@@ -328,6 +332,16 @@ impl System {
             state.tasks.drain(..).for_each(|it| it.abort());
             state.network.take().into_iter().for_each(Waker::wake);
         }
+    }
+
+    pub(crate) fn request_power_cycle(&self, request: PowerRequest) {
+        self.state().power_requests.push(request);
+    }
+
+    /// Returns the requests to switch this machine off since the last call, oldest first; see
+    /// [`Self::connect_power_switch`].
+    pub fn take_power_requests(&self) -> Vec<PowerRequest> {
+        std::mem::take(&mut self.state().power_requests)
     }
 
     /// Sets whether the machine keeps its power, and so its page cache, when its process ends.

@@ -34,6 +34,10 @@ pub(crate) enum Event {
     Fault(String),
     /// The host's process is gone.
     ProcessEnded,
+    /// A node's fencing function or the power switch has acted.
+    Fencing(String),
+    /// The host has lost power (`false`), or boots (`true`).
+    Power(bool),
     /// The ids that a node sees, and whether they have quorum.
     Members(Vec<u32>, bool),
     /// A node has won an item with this fencing token, or has lost the item.
@@ -88,8 +92,10 @@ impl Event {
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Fault(text) | Self::Node(text) => f.write_str(text),
+            Self::Fault(text) | Self::Fencing(text) | Self::Node(text) => f.write_str(text),
             Self::ProcessEnded => f.write_str("the process ends"),
+            Self::Power(false) => f.write_str("the power goes off"),
+            Self::Power(true) => f.write_str("the host boots"),
             Self::Members(ids, true) => write!(f, "members {ids:?}, with quorum"),
             Self::Members(ids, false) => write!(f, "members {ids:?}, without quorum"),
             Self::Ownership(item, token) => {

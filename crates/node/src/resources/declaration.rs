@@ -143,6 +143,12 @@ impl Resource {
         &self.name
     }
 
+    /// Returns true if the resource obeys a lease, as a floating address does too.
+    #[must_use]
+    pub fn is_leased(&self) -> bool {
+        self.is_leased
+    }
+
     /// Returns the name of the resource's agent in the CIB. A resource whose kind changes so gets another agent, and is restarted.
     pub(super) fn agent(&self) -> &'static str {
         match (&self.address, self.is_leased) {

@@ -51,6 +51,7 @@ use ringwright_node::unstable::manager::Settings;
 use ringwright_node::unstable::{Declaration, Supervisor, explain};
 #[doc(inline)]
 pub use ringwright_node::{Constraint, Explanation, Placement, Resource, Score};
+use ringwright_runtime::observer::ResourceChange;
 use ringwright_runtime::{Launch, StartError, Store, host, watch};
 use ringwright_totem::{Config, NodeId};
 use tokio::sync::{Mutex, mpsc, oneshot};
@@ -85,6 +86,7 @@ impl Declared {
     /// Checks the declaration and the host. The agents will run on the current runtime. Returns `None` if there are no resources.
     pub(crate) async fn prepare(
         &self,
+        cluster: &str,
         me: u32,
         places: &VecMap<u32, ParsedAddress>,
         quorum: Option<Quorum>,
@@ -108,12 +110,29 @@ impl Declared {
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
+        self.tell_observer(cluster, quorum);
         let runner = Runner::new(NodeId(me), self);
         Ok(Some(Prepared {
             supervisor,
             runner,
             addresses,
         }))
+    }
+
+    /// Tells a search which resources it has to check.
+    fn tell_observer(&self, cluster: &str, quorum: Option<Quorum>) {
+        // `wait_for_all` doesn't change who may run resources.
+        let accepts_two_holders = quorum.map(|rule| rule.wait_for_all(true))
+            == Some(Quorum::two_node_accepting_two_holders().wait_for_all(true));
+        for resource in &self.declaration.resources {
+            let change = ResourceChange::Declared {
+                cluster,
+                is_leased: resource.is_leased(),
+                accepts_two_holders,
+                fails_over_slowly: accepts_two_holders || self.declaration.can_fence,
+            };
+            runner::tell(resource.name(), change);
+        }
     }
 }
 

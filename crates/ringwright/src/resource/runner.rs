@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Task, TaskId};
 use ringwright_runtime::clock::Clock;
+use ringwright_runtime::observer::ResourceChange as Change;
 use ringwright_runtime::{BoxFuture, Program, host, observer};
 use ringwright_totem::NodeId;
 use tokio::sync::{mpsc, oneshot};
@@ -149,6 +150,7 @@ impl Runner {
         if let Some(&address) = self.simulated_addresses.get(resource) {
             machine.hold_address(address, time);
         }
+        tell(resource, Change::Lease(time));
     }
 
     fn run(&mut self, clock: Clock, id: TaskId, task: Task, limit: Duration, node: &mut Node) {
@@ -170,10 +172,11 @@ impl Runner {
             Task::Fence { node } => return self.fence(id, node, limit),
         };
         match &call {
-            Call::Start(guard) => tell_observer(&resource, Some(guard.token)),
-            Call::Stop => tell_observer(&resource, None),
+            Call::Start(guard) => tell_ownership(&resource, Some(guard.token)),
+            Call::Stop => tell_ownership(&resource, None),
             Call::Monitor => {}
         }
+        let is_stop = matches!(call, Call::Stop);
         let outcome = match self
             .agents
             .get(&resource)
@@ -182,7 +185,17 @@ impl Runner {
             Some(Ok(())) => return,
             Some(Err(_)) => Outcome::Failed("the program's runtime has shut down".into()),
             // A simulated floating address has no agent, and nothing to do.
-            None => Outcome::Ok,
+            None => {
+                tell(
+                    &resource,
+                    if is_stop {
+                        Change::Stopped
+                    } else {
+                        Change::Running
+                    },
+                );
+                Outcome::Ok
+            }
         };
         self.on_message(clock, Message::Done(id, outcome), node);
     }
@@ -194,11 +207,17 @@ impl Runner {
         );
         let _entered = self.runtime.enter();
         host::spawn(async move {
+            observer::tell(observer::Event::Fencing(node.0, None));
             let outcome = attempt(
                 Box::pin(async move { fence(node).await.map(|()| true) }),
                 limit,
             )
             .await;
+            let result = match &outcome {
+                Outcome::Failed(why) => Err(why.as_str()),
+                _ => Ok(()),
+            };
+            observer::tell(observer::Event::Fencing(node.0, Some(result)));
             // The node may have ended.
             let _ = sender.send(Message::Done(id, outcome)).await;
         });
@@ -232,6 +251,7 @@ impl Program for Runner {
             Output::Run { id, task, timeout } => self.run(clock, id, task, timeout, node),
             Output::Event(Event::Placement(placement)) => {
                 self.is_on_standby = placement.standby.contains(&self.me);
+                observer::tell(observer::Event::Standby(self.is_on_standby));
             }
             Output::Event(Event::Diagnostic(line)) => error!("{line}"),
             _ => {}
@@ -245,11 +265,19 @@ impl Drop for Runner {
         for lease in self.leases.values() {
             lease.set_end(Duration::ZERO);
         }
+        for resource in self.agents.keys().chain(self.simulated_addresses.keys()) {
+            tell(resource, Change::Withdrawn);
+        }
     }
 }
 
+/// Tells a search how a resource has changed.
+pub(super) fn tell(resource: &str, change: Change<'_>) {
+    observer::tell(observer::Event::Resource(resource, change));
+}
+
 /// Tells a search that a resource starts with this fencing token, or stops.
-fn tell_observer(resource: &str, token: Option<u64>) {
+fn tell_ownership(resource: &str, token: Option<u64>) {
     observer::tell(observer::Event::Ownership {
         group: &format!("resource {resource}"),
         key: &[],
@@ -266,14 +294,22 @@ async fn serve(
 ) {
     let make = async |call, limit| {
         let (agent, is_stop) = (agent.clone(), matches!(call, Call::Stop));
+        match call {
+            Call::Start(_) => tell(&name, Change::Starting),
+            Call::Stop => tell(&name, Change::Stopping),
+            Call::Monitor => {}
+        }
         let outcome = attempt(
             Box::pin(async move { agent.lock().await.call(call).await }),
             limit,
         )
         .await;
-        // The resource manager logs other failures, but doesn't see every stop.
-        if is_stop && let Outcome::Failed(why) = &outcome {
-            warn!("{name}: its stop has failed: {why}");
+        match &outcome {
+            // The resource manager logs other failures, but doesn't see every stop.
+            Outcome::Failed(why) if is_stop => warn!("{name}: its stop has failed: {why}"),
+            Outcome::Failed(why) => tell(&name, Change::Failed(why)),
+            Outcome::Ok if !is_stop => tell(&name, Change::Running),
+            _ => tell(&name, Change::Stopped),
         }
         outcome
     };

@@ -12,8 +12,9 @@ use crate::timeline::{Entry, Event};
 
 /// Equal events within this time share a line.
 const SAME_MOMENT: Duration = Duration::from_millis(300);
-/// The most lines of a short timeline that show members, owners, the program's events, and the nodes' warnings.
-const LINES_MAX: [usize; 4] = [5, 8, 10, 2];
+/// The most lines of a short timeline that show members, owners, the program's events, the nodes' warnings,
+/// and fencing.
+const LINES_MAX: [usize; 5] = [5, 8, 10, 2, 8];
 /// The most numbers of an error that are looked for in the program's events.
 const NUMBERS_MAX: usize = 4;
 
@@ -113,6 +114,7 @@ fn topic(event: &Event) -> Option<usize> {
         Event::Ownership(..) => Some(1),
         Event::Program(..) => Some(2),
         Event::Node(_) => Some(3),
+        Event::Fencing(_) => Some(4),
         _ => None,
     }
 }
@@ -121,7 +123,9 @@ fn merge_equal_events(timeline: &[Entry]) -> Vec<Line<'_>> {
     /// How many lines back an equal event is looked for.
     const LOOK_BACK: usize = 6;
     let mut lines = Vec::<Line<'_>>::new();
-    for entry in timeline.iter().filter(|it| it.event != Event::ProcessEnded) {
+    // The lines of faults and of fencing imply these events.
+    let is_implied = |entry: &Entry| matches!(entry.event, Event::ProcessEnded | Event::Power(_));
+    for entry in timeline.iter().filter(|entry| !is_implied(entry)) {
         let text = entry.event.to_string();
         // The order of the program's events may be the very bug, so they aren't moved.
         let reach = if matches!(entry.event, Event::Members(..) | Event::Ownership(..)) {

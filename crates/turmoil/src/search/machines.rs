@@ -12,10 +12,11 @@ use turmoil::Sim;
 use super::fault::{BUSY_WAIT, EXCHANGES, Fault, HostList, OFF, SPARE};
 use super::network::Network;
 use super::schedule::Schedule;
+use super::switch::Order;
 use crate::disk::Files;
 use crate::hosts::SimHosts;
 use crate::pause::Pause;
-use crate::recorder::note;
+use crate::recorder::{self, note};
 use crate::timeline::Event;
 
 /// The bytes per second of a narrow link.
@@ -77,6 +78,8 @@ pub(super) struct Machines<'a> {
     changes: BTreeSet<Duration>,
     /// The state of each machine, in the order of the list.
     power: Vec<Power>,
+    /// Until when the power switch keeps each machine off, in the same order.
+    pub(super) fenced_until: Vec<Duration>,
     /// What was on the disks before the first fault.
     backups: BTreeMap<String, Files>,
     /// Puts a removed disk back.
@@ -98,6 +101,7 @@ impl<'a> Machines<'a> {
             faults: Vec::new(),
             changes: BTreeSet::new(),
             power,
+            fenced_until: vec![Duration::ZERO; list.machines],
             backups,
             old_disk: None,
         }
@@ -107,6 +111,18 @@ impl<'a> Machines<'a> {
         note("", Event::Fault(format!("FAULT: {}", fault.describe())));
         self.changes.extend(fault.change_times(self.list.nodes));
         self.faults.push(fault);
+    }
+
+    /// Carries out an order of the power switch.
+    pub(super) fn fence(&mut self, sim: &mut Sim<'_>, order: Order) {
+        let (now, place) = (sim.elapsed(), order.place);
+        if let Some(off_time) = order.off_time {
+            self.fenced_until[place] = self.fenced_until[place].max(now + off_time);
+            self.changes.extend([now, now + off_time]);
+            self.switch(sim, place, Power::Off);
+            recorder::with(|recorder| recorder.work.power_cycles += 1);
+        }
+        order.answer(&self.list.names[place]);
     }
 
     /// Returns true while a process uses its time to stop.
@@ -179,7 +195,10 @@ impl<'a> Machines<'a> {
             K::Twin => it.hosts[0] == *name && at < it.middle(),
             _ => false,
         };
-        if self.has_fault(at, name, OFF) || self.active_faults(at).any(switches_off) {
+        if at < self.fenced_until[place]
+            || self.has_fault(at, name, OFF)
+            || self.active_faults(at).any(switches_off)
+        {
             Power::Off
         } else if self.has_fault(at, name, &[K::Kill]) {
             Power::Idle
@@ -243,6 +262,9 @@ impl<'a> Machines<'a> {
             );
         } else if matches!(from, Power::Running | Power::Stopping(_)) {
             note(name, Event::ProcessEnded);
+        }
+        if from == Power::Off || to == Power::Off {
+            note(name, Event::Power(from == Power::Off));
         }
         hosts.system(name).conditions.send_modify(|it| {
             (it.is_idle, it.is_upgraded) = (to == Power::Idle, upgrade == Some(true));

@@ -11,11 +11,13 @@ mod run;
 mod schedule;
 mod shrink;
 mod summary;
+mod switch;
 mod text;
 mod traffic;
 mod trial;
 mod variant;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +26,7 @@ use std::time::{Duration, Instant};
 
 use ringwright_faults::FaultKind;
 
+use crate::resources::Resource;
 use crate::seeds;
 pub use failure::Failure;
 pub use fault::Fault;
@@ -155,8 +158,10 @@ impl Search {
     /// Like [`Search::run`], but returns the summary instead of printing it.
     ///
     /// # Errors
-    /// Returns the lowest seed for which `test` returns an error or doesn't call [`Trial::run`], any task panics, or replicas differ. Also
-    /// fails if the cluster has served in no seed, or no seed has reached a condition of [`Search::must_reach`].
+    /// Returns the lowest seed for which `test` returns an error or doesn't call [`Trial::run`], any task panics, or replicas differ. The
+    /// checks of resources are listed at [`Trial::run`]. Also fails if the cluster has served in no
+    /// seed, a declared resource has started in no seed, or no seed has reached a condition of
+    /// [`Search::must_reach`].
     ///
     /// # Panics
     /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` isn't as in a report.
@@ -188,6 +193,7 @@ impl Search {
             summary,
             failed,
             idle,
+            unstarted,
         } = run_seeds(&runner, first, count, &variant);
         if let Some(run) = failed {
             return Err(explain(&runner, run));
@@ -199,6 +205,16 @@ impl Search {
                 .map(|lack| format!("the cluster never served, in any seed: {lack}"));
             let advice = "Check the peers' names and ports, the keys, and that every node starts and opens the replicas.";
             return Err(Failure::of_run(&runner, run, Some(advice.into())));
+        }
+        if let Some((name, seed)) = unstarted
+            .iter()
+            .find(|(name, _)| summary.resources[*name] == 0)
+        {
+            let mut run = runner.run(*seed, &variant, false);
+            let resource = run.work.resources.declared.get(name);
+            let why = resource.map(Resource::why_stopped);
+            run.error = Some(format!("resource {name} never started, in any seed"));
+            return Err(Failure::of_run(&runner, run, why));
         }
         let missed: Vec<_> = self
             .required
@@ -226,6 +242,8 @@ struct Results {
     failed: Option<Run>,
     /// The lowest passing seed whose cluster hasn't served.
     idle: Option<Run>,
+    /// For each resource that has to run, the lowest seed in which it hasn't started.
+    unstarted: BTreeMap<String, u64>,
 }
 
 /// Runs `count` seeds on all cores, up to the lowest seed that fails. Which seed that is doesn't depend on the number of cores.
@@ -245,6 +263,7 @@ fn run_seeds(runner: &Runner<'_>, first: u64, count: u64, variant: &Variant) -> 
                     summary,
                     failed,
                     idle,
+                    unstarted,
                 },
                 reported_at,
             ) = &mut *shared.lock().expect("runs catch panics");
@@ -254,6 +273,11 @@ fn run_seeds(runner: &Runner<'_>, first: u64, count: u64, variant: &Variant) -> 
             }
             let run = again.filter(|it| it.error.is_some()).unwrap_or(run);
             summary.add(&run);
+            let resources = run.work.resources.required();
+            for (name, _) in resources.filter(|(_, resource)| resource.last_host.is_none()) {
+                let lowest = unstarted.entry(name.clone()).or_insert(run.seed);
+                *lowest = run.seed.min(*lowest);
+            }
             if reported_at.elapsed() >= PROGRESS_INTERVAL {
                 *reported_at = Instant::now();
                 announce(&format!(

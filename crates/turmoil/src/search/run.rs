@@ -304,6 +304,8 @@ impl<'a> Runner<'a> {
                     .unwrap_or_else(|| panic_text(&*panic).into()),
             ),
         };
+        // The test may have stepped the simulation itself.
+        recorder.check_resources();
         let (time, error) = recorder
             .failure
             .take()

@@ -24,7 +24,12 @@ pub struct Summary {
     /// How many of the faults were aimed at an event or at an owner.
     pub aimed: usize,
     /// How often a leadership, an item of an assignment or a resource moved to another host, after a seed's first fault.
+    /// A resource only counts if its start has succeeded.
     pub failovers: usize,
+    /// How often [`power_cycle`](crate::power_cycle) has switched a host off.
+    pub power_cycles: usize,
+    /// For each declared resource, the number of seeds in which it has started.
+    pub resources: BTreeMap<String, usize>,
     /// The number of commands that the program's replicas have answered.
     pub commands: usize,
     /// For each name in `ringwright::simulation::reached` or `fault_point`, the number of seeds that have reached it.
@@ -46,7 +51,12 @@ impl Summary {
         self.served += usize::from(!work.nodes.is_empty() && work.lack().is_none());
         self.time += *time;
         self.failovers += work.failovers;
+        self.power_cycles += work.power_cycles;
         self.commands += work.commands;
+        for (name, resource) in &work.resources.declared {
+            let has_started = resource.last_host.is_some();
+            *self.resources.entry(name.clone()).or_default() += usize::from(has_started);
+        }
         for fault in faults {
             *self.faults.entry(fault.kind).or_default() += 1;
             self.aimed += usize::from(fault.aim.is_some());
@@ -76,16 +86,23 @@ impl fmt::Display for Summary {
             .iter()
             .map(|(kind, count)| format!("{kind:?}×{count}"))
             .collect();
-        let reached: Vec<_> = self
-            .reached
-            .iter()
-            .map(|(name, count)| format!("`{name}` in {}", counted(*count, "seed")))
-            .collect();
-        for (title, list) in [("faults", kinds), ("reached", reached)]
-            .iter()
-            .filter(|(_, list)| !list.is_empty())
+        let [started, reached] = [&self.resources, &self.reached].map(|counts| {
+            let show =
+                |(name, count): (_, &usize)| format!("`{name}` in {}", counted(*count, "seed"));
+            counts.iter().map(show).collect::<Vec<_>>()
+        });
+        for (title, list) in [
+            ("faults", kinds),
+            ("started", started),
+            ("reached", reached),
+        ]
+        .iter()
+        .filter(|(_, list)| !list.is_empty())
         {
             lines.push(format!("  {title}: {}", list.join(", ")));
+        }
+        if self.power_cycles > 0 {
+            lines.push(format!("  fenced: {}", counted(self.power_cycles, "host")));
         }
         if self.served < self.seeds {
             lines.push(format!(

@@ -14,10 +14,12 @@ use super::fault::{FOREIGN, Fault, HostList, SPARE};
 use super::machines::{Inventory, Machines, Roster, spare_name};
 use super::network::Network;
 use super::schedule::Schedule;
+use super::switch::Switch;
 use super::traffic::Traffic;
-use super::variant::{Environment, Variant};
+use super::variant::{Environment, GOOD_SWITCH, Variant};
 use crate::disk::Files;
 use crate::hosts::SimHosts;
+use crate::power;
 use crate::process::Program;
 use crate::recorder::{self, Recorder};
 use crate::system::EPOCH;
@@ -32,6 +34,11 @@ const WARM_UP_MAX: Duration = Duration::from_secs(20);
 const EARLY_PERMILLE: u32 = 100;
 /// The time after the last fault has ended, in which the cluster has to recover.
 const RECOVERY_PERIOD: Duration = Duration::from_secs(10);
+/// How long after the recovery period the resources may take to run again, and fencing to end.
+/// A node forgets a resource's failures after a minute, and a fencing may take another minute.
+const RESOURCE_PATIENCE: Duration = Duration::from_mins(3);
+/// The same for a resource that has never started in this run. That alone fails no seed.
+const FIRST_START_PATIENCE: Duration = Duration::from_secs(30);
 /// The kinds that are drawn twice as often. The many kinds of the network would crowd them out.
 const FAVOURED: [FaultKind; 5] = [
     FaultKind::Crash,
@@ -80,6 +87,44 @@ pub struct Trial {
 
 fn with_recorder<T>(act: impl FnOnce(&mut Recorder) -> T) -> T {
     recorder::with(act).expect("a trial stays on the thread of its run")
+}
+
+/// Returns true once fencing has ended, and each resource has been seen on exactly one node. The
+/// first call fills `awaited` with its time, and with the resources that are still to be seen.
+fn has_recovered(
+    awaited: &mut Option<(Duration, BTreeMap<String, usize>)>,
+    now: Duration,
+    is_fencing: bool,
+) -> turmoil::Result<bool> {
+    with_recorder(|recorder| {
+        let resources = &recorder.work.resources;
+        let misplaced = resources.misplaced(now);
+        let (since, awaited) = awaited.get_or_insert_with(|| (now, misplaced.clone()));
+        if is_fencing {
+            awaited.clone_from(&misplaced);
+        }
+        let waited = now.saturating_sub(*since);
+        awaited.retain(|name, _| {
+            let has_run = resources.declared[name].last_host.is_some();
+            misplaced.contains_key(name) && (has_run || waited < FIRST_START_PATIENCE)
+        });
+        if waited < RESOURCE_PATIENCE {
+            return Ok(awaited.is_empty() && !is_fencing);
+        }
+        let when = "three minutes after the last fault";
+        Err(match awaited.keys().next() {
+            _ if is_fencing => format!("hosts are still being fenced {when}"),
+            None => return Ok(true),
+            Some(name) if misplaced[name] > 0 => {
+                format!("resource {name} still runs on two nodes {when}")
+            }
+            Some(name) => {
+                let why = resources.declared[name].why_stopped();
+                format!("resource {name} doesn't run {when}\n{why}")
+            }
+        }
+        .into())
+    })
 }
 
 impl Trial {
@@ -225,6 +270,12 @@ impl Trial {
         self.reorders_connections = true;
     }
 
+    /// Lets the resource with this name stay stopped: it needn't start in any seed, nor run again
+    /// after the faults. It still must not run on two nodes. Call this before [`Trial::run`].
+    pub fn allow_stopped(&mut self, resource: &str) {
+        with_recorder(|it| it.work.resources.optional.insert(resource.into()));
+    }
+
     /// Returns the list of members. A program only has to read it if it is tested with [`FaultKind::Resize`].
     #[must_use]
     pub fn roster(&self) -> Roster {
@@ -247,21 +298,27 @@ impl Trial {
     }
 
     /// Runs the simulation: until the cluster has served for a second, about 10 s in which faults of up to 24 s begin, and 10 s after the
-    /// last fault has ended. It then continues until all of turmoil's clients have ended.
+    /// last fault has ended. It then continues until all of turmoil's clients have ended, and all resources run.
+    /// With fencing or two accepted holders, a failover is slow, and faults begin for up to 45 s.
     ///
     /// # Errors
     ///
     /// Returns the first error of a host or a client, the first panic of a task, or the first difference between replicas. Also fails if
-    /// it has been called before.
+    /// a resource runs on two nodes, if a resource that has run doesn't run again within three
+    /// minutes, if fencing goes on for as long, or if it has been called before.
     pub fn run(&mut self, sim: &mut Sim<'_>) -> turmoil::Result {
         if std::mem::replace(&mut self.has_run, true) {
             return Err(
                 "`Trial::run` was called twice; go on with `sim.step` or `sim.run` instead".into(),
             );
         }
+        for name in &self.names {
+            self.inventory.hosts.system(name).connect_power_switch(name);
+        }
         let result = self
             .warm_up(sim)
             .and_then(|is_founded| self.run_faults(sim, is_founded));
+        power::disconnect_all();
         with_recorder(|it| (it.is_between_steps, it.aiming_tick) = (false, None));
         if result.is_err() {
             let list = self.list_hosts(sim);
@@ -282,6 +339,7 @@ impl Trial {
         self.tick = sim.elapsed().saturating_sub(before);
         with_recorder(|it| {
             it.is_between_steps = true;
+            it.check_resources();
             if let Some((_, text)) = &it.failure {
                 return Err(text.clone().into());
             }
@@ -300,8 +358,11 @@ impl Trial {
         let (start, mut serves_since) = (sim.elapsed(), sim.elapsed());
         loop {
             self.step(sim)?;
-            let (nodes, serves) =
-                with_recorder(|it| (it.work.nodes.len(), it.work.lack().is_none()));
+            let (nodes, serves) = with_recorder(|Recorder { work, .. }| {
+                let mut resources = work.resources.required();
+                let have_started = resources.all(|(_, resource)| resource.last_host.is_some());
+                (work.nodes.len(), work.lack().is_none() && have_started)
+            });
             let now = sim.elapsed();
             let knows_nodes = nodes >= self.names.len() || now >= start + START_PERIOD;
             if !serves {
@@ -338,6 +399,14 @@ impl Trial {
             Network::new(sim, &list, self.latency(), self.reorders_connections),
             self.disks(),
         );
+        let systems = list.names[..list.machines].iter();
+        let systems = systems.map(|name| inventory.hosts.system(name)).collect();
+        let mut switch = Switch::new(systems, self.seed.rotate_left(32));
+        // A spared majority has to keep all that it depends on.
+        let has_good_switch = self.kinds.is_empty()
+            || !self.spared.is_empty()
+            || self.variant.simplifications.contains(GOOD_SWITCH);
+        let mut awaited = None;
         loop {
             let (now, tick) = (sim.elapsed(), self.tick);
             for fault in with_recorder(|it| schedule.take_due(now, tick, it)) {
@@ -345,12 +414,21 @@ impl Trial {
                 self.faults.push(fault.clone());
                 machines.begin(fault);
             }
+            for order in switch.take_due(now, has_good_switch || schedule.end <= now) {
+                machines.fence(sim, order);
+            }
+            self.environment.has_bad_switch = switch.has_misbehaved;
             machines.before_step(sim, &schedule, tick);
             machines.network.before_step(sim, tick, self.rng.bits());
             if machines.is_stopping() {
                 schedule.end = schedule.end.max(now);
             }
-            if self.step(sim)? && now >= schedule.end + RECOVERY_PERIOD {
+            if !self.step(sim)? || now < schedule.end + RECOVERY_PERIOD {
+                continue;
+            }
+            let is_fencing = switch.is_busy()
+                || (machines.fenced_until.iter()).any(|boot| now < *boot + RECOVERY_PERIOD);
+            if has_recovered(&mut awaited, sim.elapsed(), is_fencing)? {
                 machines.network.finish(sim);
                 return Ok(());
             }

@@ -23,8 +23,11 @@ const FAST_SYNC: Duration = Duration::from_millis(1);
 /// The largest errors of clocks in parts per million. Each seed draws its value from this list.
 const CLOCK_ERRORS: [u32; 3] = [0, 100, 10_000];
 
-/// The names of the simplifications of the network, the disks and the clocks.
-pub(super) const SIMPLIFICATIONS: [&str; 3] = ["fast-net", "fast-disks", "exact-clocks"];
+/// The names of the simplifications of the network, the disks, the clocks and the power switch.
+pub(super) const SIMPLIFICATIONS: [&str; 4] =
+    ["fast-net", "fast-disks", "exact-clocks", GOOD_SWITCH];
+/// The simplification with which the power switch is never slow, and never fails.
+pub(super) const GOOD_SWITCH: &str = "good-switch";
 
 /// The differences between a run and what its seed draws.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -82,6 +85,8 @@ pub(super) struct Environment {
     pub(super) sync_time: Duration,
     /// The largest error of a clock, in parts per million.
     pub(super) clock_error: u32,
+    /// True once the power switch has been slow, or has failed.
+    pub(super) has_bad_switch: bool,
 }
 
 impl Environment {
@@ -90,11 +95,12 @@ impl Environment {
             latency: Duration::from_millis(*rng.pick(&LATENCIES)),
             sync_time: Duration::from_millis(*rng.pick(&SYNC_TIMES)),
             clock_error: *rng.pick(&CLOCK_ERRORS),
+            has_bad_switch: false,
         }
     }
 
     pub(super) fn simplified(mut self, variant: &Variant) -> Self {
-        let [network, disks, clocks] =
+        let [network, disks, clocks, switch] =
             SIMPLIFICATIONS.map(|it| variant.simplifications.contains(it));
         if network {
             self.latency = self.latency.min(FAST_LATENCY);
@@ -105,6 +111,7 @@ impl Environment {
         if clocks {
             self.clock_error = 0;
         }
+        self.has_bad_switch &= !switch;
         self
     }
 
@@ -122,9 +129,14 @@ impl fmt::Display for Environment {
         } else {
             "wrong"
         };
+        let switch = if self.has_bad_switch {
+            "an unreliable power switch, "
+        } else {
+            ""
+        };
         write!(
             f,
-            "a latency of {latency} ms, syncs of {sync} ms and {clocks} clocks"
+            "{switch}a latency of {latency} ms, syncs of {sync} ms and {clocks} clocks"
         )
     }
 }
