@@ -3,6 +3,7 @@
 //! A simulation runs all its hosts on one thread, so the observer belongs to the thread. In production there is no observer.
 
 use std::cell::Cell;
+use std::fmt::Display;
 use std::panic::{UnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -80,6 +81,11 @@ pub trait Observer {
 
     /// Notes that a task is at a point that the program has marked. Returns how long the task has to wait for a fault that may begin.
     fn on_fault_point(&self, name: &str) -> Option<Duration>;
+
+    /// Like [`Self::on_fault_point`], for a point in one of ringwright's own calls.
+    fn on_call(&self, _name: &str) -> Option<Duration> {
+        None
+    }
 }
 
 thread_local! {
@@ -104,6 +110,12 @@ pub fn tell(event: Event<'_>) {
 /// Calls [`Observer::on_fault_point`], if there is an observer.
 pub fn fault_point(name: &str) -> Option<Duration> {
     OBSERVER.get()?.on_fault_point(name)
+}
+
+/// Marks a point in one of ringwright's own calls. `what` and `place` together name the point.
+/// Returns how long a task that can wait has to wait for a fault; always `None` in production.
+pub fn mark_call(what: &str, place: &dyn Display) -> Option<Duration> {
+    OBSERVER.get()?.on_call(&format!("{what} {place}"))
 }
 
 /// Like [`catch_unwind`], for a panic of the program's state that the node survives.

@@ -29,6 +29,8 @@ pub(crate) enum Trigger {
     OwnersRequest,
     /// A task of the host waits at the fault point with this name.
     Point(String),
+    /// The host is at a point in one of ringwright's own calls. The text describes the moment.
+    Call(String),
 }
 
 /// What the cluster has done in a run.
@@ -86,7 +88,7 @@ pub(crate) struct Recorder {
     /// The triggers that the schedule hasn't taken yet, with their hosts.
     pub(crate) triggers: BTreeSet<(Trigger, Arc<str>)>,
     /// The fault points at which no fault is aimed now.
-    pub(crate) ignored_points: BTreeSet<String>,
+    pub(crate) ignored_points: BTreeSet<Trigger>,
     /// The length of a step while a fault may still aim at a point.
     pub(crate) aiming_tick: Option<Duration>,
     /// True once a fault has begun.
@@ -206,10 +208,24 @@ impl Recorder {
         }
     }
 
+    /// Notes that the current host is at a point, and returns how long its task has to wait there.
+    fn on_point(&mut self, point: Trigger) -> Option<Duration> {
+        if self.is_dropping_tasks() {
+            return None;
+        }
+        let is_ignored = self.ignored_points.contains(&point);
+        self.triggers.insert((point, self.host()));
+        // A fault begins at the end of this step, and the task must not have been woken by then.
+        Some(self.aiming_tick.filter(|_| !is_ignored)? + Duration::from_millis(1))
+    }
+
     fn on_resource(&mut self, host: &Arc<str>, name: &str, change: ResourceChange<'_>) {
         let now = self.now();
         let has_moved = self.work.resources.on_change(now, host, name, change);
         self.work.failovers += usize::from(has_moved && self.has_faults);
+        if matches!(change, ResourceChange::Stopping) {
+            self.on_point(Trigger::Call("while it stops a resource".into()));
+        }
     }
 
     fn on_fencing(&mut self, host: Arc<str>, node: u32, result: Option<Result<(), &str>>) {
@@ -219,6 +235,9 @@ impl Recorder {
             Some(Err(why)) => format!("fails to fence node {node}: {why}"),
         };
         self.push(host, Event::Fencing(text));
+        if result.is_none() {
+            self.on_point(Trigger::Call("while it fences".into()));
+        }
     }
 
     fn on_event(&mut self, event: observer::Event<'_>) {
@@ -288,13 +307,10 @@ impl Observer for ThreadObserver {
     }
 
     fn on_fault_point(&self, name: &str) -> Option<Duration> {
-        with(|it| {
-            it.triggers.insert((Trigger::Point(name.into()), it.host()));
-            let tick = it
-                .aiming_tick
-                .filter(|_| !it.ignored_points.contains(name))?;
-            // A fault begins at the end of this step, and the task must not have been woken by then.
-            Some(tick + Duration::from_millis(1))
-        })?
+        with(|it| it.on_point(Trigger::Point(name.into())))?
+    }
+
+    fn on_call(&self, name: &str) -> Option<Duration> {
+        with(|it| it.on_point(Trigger::Call(name.into())))?
     }
 }

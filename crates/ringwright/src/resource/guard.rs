@@ -1,9 +1,11 @@
 //! [`ResourceGuard`], which tells a running resource whether it may still act.
 
+use std::panic::Location;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ringwright_runtime::clock::Clock;
+use ringwright_runtime::observer;
 use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
@@ -109,8 +111,13 @@ impl ResourceGuard {
     /// Returns true while the resource may act. Once it has returned false, it always will. It compares the lease with the clock, so the
     /// answer is also right just after the process was paused or the machine was suspended.
     #[must_use]
+    #[track_caller]
     pub fn is_valid(&self) -> bool {
-        self.lease.end(false).is_some()
+        let is_valid = self.lease.end(false).is_some();
+        if is_valid {
+            observer::mark_call("after the guard's check at", Location::caller());
+        }
+        is_valid
     }
 
     /// Waits until the resource is being stopped, or the guard is no longer valid. Cancel safe.

@@ -95,6 +95,9 @@ pub struct Fault {
     pub time: Range<Duration>,
     /// The moment at which the fault was aimed, in words.
     pub(super) aim: Option<String>,
+    /// If the fault's host loses a leadership or a resource to another host, the fault ends this
+    /// long afterwards, unless it ends earlier anyway.
+    pub(super) end_after_failover: Option<Duration>,
     /// The same fault as it was drawn, with numbers for the hosts, and with its details.
     pub(super) drawn: ringwright_faults::Fault,
 }
@@ -204,6 +207,16 @@ impl Fault {
     /// Returns the number of hosts that a resize keeps.
     pub(super) fn kept_hosts(hosts: usize) -> usize {
         (hosts - if hosts < 5 { 1 } else { 2 }).max(1)
+    }
+}
+
+/// Puts `fault` in the place of the fault with the same number.
+pub(super) fn replace(faults: &mut [Fault], fault: &Fault) {
+    for known in faults
+        .iter_mut()
+        .filter(|known| known.number == fault.number)
+    {
+        known.clone_from(fault);
     }
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use ringwright_faults::{FaultKind as K, NARROW_KBIT, SLOW_SYNC};
 use turmoil::Sim;
 
-use super::fault::{BUSY_WAIT, EXCHANGES, Fault, HostList, OFF, SPARE};
+use super::fault::{BUSY_WAIT, EXCHANGES, Fault, HostList, OFF, SPARE, replace};
 use super::network::Network;
 use super::schedule::Schedule;
 use super::switch::Order;
@@ -111,6 +111,12 @@ impl<'a> Machines<'a> {
         note("", Event::Fault(format!("FAULT: {}", fault.describe())));
         self.changes.extend(fault.change_times(self.list.nodes));
         self.faults.push(fault);
+    }
+
+    /// Replaces a fault that has begun by the same fault with an earlier end.
+    pub(super) fn shorten(&mut self, fault: &Fault) {
+        self.changes.insert(fault.time.end);
+        replace(&mut self.faults, fault);
     }
 
     /// Carries out an order of the power switch.

@@ -1,6 +1,7 @@
 //! Draws the faults of a run, and decides when and where each fault begins.
 //!
 //! A blind fault begins at its drawn time on its drawn host. An aimed fault waits from that time for a trigger, and hits the trigger's host.
+//! Some aimed faults also end at a failover, so that the old owner meets its successor.
 //! All choices about a fault follow from that fault's own seed, so that they stay the same when shrinking removes other faults.
 
 use std::collections::BTreeSet;
@@ -11,9 +12,12 @@ use ringwright_faults::{FaultGenerator, FaultKind as K, Rng, minority};
 use super::fault::{EXCHANGES, Fault, HostList};
 use super::variant::{Environment, Variant};
 use crate::recorder::{Recorder, Trigger};
+use crate::timeline::Item;
 
 /// The period in which faults are due.
 const FAULT_PERIOD: Duration = Duration::from_secs(8);
+/// The same in half of the seeds if failovers are slow, so that faults also hit the successor.
+const LONG_FAULT_PERIOD: Duration = Duration::from_secs(40);
 /// The upper limits for a fault's length in milliseconds. Each fault draws its limit from this list.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 /// The longest delay of [`K::Delay`].
@@ -24,7 +28,16 @@ const FAULTS_MAX: u64 = 8;
 const AIMED_PERMILLE: u32 = 650;
 /// The time in which a successor takes over from an owner, and does some work.
 const FAILOVER_TIME: Duration = Duration::from_secs(5);
-/// How many aimed faults in a thousand last at least [`FAILOVER_TIME`].
+/// The same with corosync's timeouts and fencing.
+const SLOW_FAILOVER_TIME: Duration = Duration::from_secs(20);
+/// How much longer than the usual time of a failover a fault waits for the failover that ends it.
+const FAILOVER_MARGIN: Duration = Duration::from_secs(4);
+/// How many aimed faults in a thousand end at a failover, among the kinds that can cause one.
+const UNTIL_FAILOVER_PERMILLE: u32 = 400;
+/// The upper limits for the time from a failover to the end of its fault in milliseconds. Each
+/// fault draws its limit from this list.
+const RETURN_DELAYS: [u64; 4] = [0, 100, 500, 2000];
+/// How many aimed faults in a thousand last at least as long as a failover.
 const LENGTHENED_PERMILLE: u32 = 400;
 /// One fault in so many goes to a host outside the cluster, if its kind can hit such a host. As many faults have such a host as their
 /// second host.
@@ -82,6 +95,10 @@ pub(super) struct Schedule {
     known: Option<BTreeSet<Trigger>>,
     /// About how long a command is in flight.
     command_time: Duration,
+    /// The time that a failover takes; `None` if the cluster has nothing that could fail over.
+    failover_time: Option<Duration>,
+    /// The faults that have begun and end at a failover, each with the item that has to move.
+    awaiting_failover: Vec<(Fault, Item)>,
     /// When the last fault ends. It includes the faults that shrinking has removed, so that the run doesn't get shorter.
     pub(super) end: Duration,
 }
@@ -94,11 +111,24 @@ impl Schedule {
         kinds: &[K],
         (start, is_founded): (Duration, bool),
         environment: Environment,
+        recorder: &Recorder,
     ) -> Self {
+        let (failover_time, period) = if recorder.work.resources.fail_over_slowly {
+            (
+                Some(SLOW_FAILOVER_TIME),
+                *rng.pick(&[FAULT_PERIOD, LONG_FAULT_PERIOD]),
+            )
+        } else {
+            (
+                (!recorder.owners.is_empty()).then_some(FAILOVER_TIME),
+                FAULT_PERIOD,
+            )
+        };
         let command_time = environment.latency * 4 + environment.sync_time;
         let mut schedule = Self {
             hosts: hosts.clone(),
             command_time,
+            failover_time,
             end: start,
             ..Self::default()
         };
@@ -119,7 +149,7 @@ impl Schedule {
             ..FaultGenerator::new(
                 nodes,
                 kinds,
-                start..start + FAULT_PERIOD,
+                start..start + period,
                 &LENGTHS.map(Duration::from_millis),
             )
         };
@@ -172,7 +202,19 @@ impl Schedule {
             Stage::Fixed
         };
         if stage == Stage::Unaimed && rng.chance(LENGTHENED_PERMILLE) {
-            drawn.time.end = drawn.time.end.max(drawn.time.start + FAILOVER_TIME);
+            let length = self.failover_time.unwrap_or(FAILOVER_TIME);
+            drawn.time.end = drawn.time.end.max(drawn.time.start + length);
+        }
+        let mut end_after_failover = None;
+        if let Some(time) = self.failover_time
+            && stage == Stage::Unaimed
+            && (kind.cuts() && kind != K::CutFromOutside
+                || OF_PROCESS.contains(&kind) && kind != K::Busy)
+            && rng.chance(UNTIL_FAILOVER_PERMILLE)
+        {
+            drawn.time.end = drawn.time.start + time + FAILOVER_MARGIN;
+            let limit = Duration::from_millis(*rng.pick(&RETURN_DELAYS));
+            end_after_failover = Some(rng.duration(limit));
         }
         let names = [drawn.host, drawn.other].map(|it| hosts.name(it).clone());
         let mut fault = Fault {
@@ -181,6 +223,7 @@ impl Schedule {
             hosts: names,
             time: drawn.time.clone(),
             aim: None,
+            end_after_failover,
             drawn,
         };
         fault.time.end =
@@ -241,7 +284,7 @@ impl Schedule {
             if let Some(victim) = self.victim(&host) {
                 let is_new = self.known.get_or_insert_default().insert(trigger.clone());
                 let is_rare = trigger == Trigger::Failover && recorder.has_faults
-                    || is_new && matches!(trigger, Trigger::Point(_));
+                    || is_new && matches!(trigger, Trigger::Point(_) | Trigger::Call(_));
                 // The triggers of the first call are from the whole time before.
                 self.on_trigger(now, &trigger, victim, is_rare && !is_first);
             }
@@ -256,12 +299,43 @@ impl Schedule {
         let due = self.pending.extract_if(.., |it| {
             it.stage == Stage::Fixed && it.fault.time.start <= now
         });
-        due.map(|Pending { mut fault, .. }| {
-            fault.time = now..now + fault.length();
-            self.end = self.end.max(fault.time.end);
-            fault
-        })
+        due.map(
+            |Pending {
+                 mut fault, mut rng, ..
+             }| {
+                fault.time = now..now + fault.length();
+                self.end = self.end.max(fault.time.end);
+                let owners = recorder.owners.iter();
+                let owned: Vec<_> = owners
+                    .filter(|(_, host)| ***host == fault.hosts[0])
+                    .collect();
+                if fault.end_after_failover.is_some() && !owned.is_empty() {
+                    let (item, _) = *rng.pick(&owned);
+                    self.awaiting_failover.push((fault.clone(), item.clone()));
+                }
+                fault
+            },
+        )
         .collect()
+    }
+
+    /// Returns the faults whose failovers have just happened, with their new and earlier ends.
+    pub(super) fn take_shortened(&mut self, now: Duration, recorder: &Recorder) -> Vec<Fault> {
+        let moved = self
+            .awaiting_failover
+            .extract_if(.., |(fault, item)| *recorder.owners[item] != fault.hosts[0]);
+        moved
+            .filter_map(|(mut fault, item)| {
+                let end = now + fault.end_after_failover?;
+                let until = format!("until {} has moved", item.group);
+                fault.aim = Some(
+                    fault
+                        .aim
+                        .map_or(until.clone(), |aim| format!("{aim}, {until}")),
+                );
+                (end < std::mem::replace(&mut fault.time.end, end)).then_some(fault)
+            })
+            .collect()
     }
 
     /// Returns the number of a host, if an aimed fault may hit it.
@@ -282,15 +356,11 @@ impl Schedule {
                 .iter()
                 .any(|it| matches!(&it.stage, Stage::Armed(awaited, _) if awaited == trigger))
         };
-        let ignored = self
-            .known
-            .iter()
-            .flatten()
-            .filter_map(|trigger| match trigger {
-                Trigger::Point(name) if !is_awaited(trigger) => Some(name.clone()),
-                _ => None,
-            });
-        recorder.ignored_points = ignored.collect();
+        let known = self.known.iter().flatten();
+        recorder.ignored_points = known
+            .filter(|trigger| !is_awaited(trigger))
+            .cloned()
+            .collect();
         recorder.aiming_tick = self
             .pending
             .iter()
@@ -326,6 +396,7 @@ impl Schedule {
                 Trigger::Write => (Duration::ZERO, "during a TCP write".into()),
                 Trigger::OwnersRequest => (Duration::ZERO, "during its request as an owner".into()),
                 Trigger::Point(name) => (Duration::ZERO, format!("at `{name}`")),
+                Trigger::Call(moment) => (Duration::ZERO, moment.clone()),
             };
             let at = now + pending.rng.duration(delay_max);
             return pending.fix(&self.hosts, victim, at, aim);
@@ -373,8 +444,16 @@ fn choose_trigger(rng: &mut Rng, known: &BTreeSet<Trigger>, has_owners: bool) ->
         .iter()
         .filter(|it| **it != Trigger::Failover)
         .partition(|it| matches!(it, Trigger::Point(_)));
+    let (calls, others): (Vec<_>, Vec<_>) = others
+        .into_iter()
+        .partition(|trigger| matches!(trigger, Trigger::Call(_)));
     if rng.chance(400) && !points.is_empty() {
         Some(Stage::Armed((*rng.pick(&points)).clone(), rng.below(2)))
+    } else if !calls.is_empty() && rng.chance(400) {
+        Some(Stage::Armed(
+            Trigger::clone(*rng.pick(&calls)),
+            rng.below(2),
+        ))
     } else if rng.chance(400) && known.contains(&Trigger::OwnersRequest) {
         Some(Stage::Armed(Trigger::OwnersRequest, rng.below(SKIPPED_MAX)))
     } else if (rng.chance(600) || !has_owners) && !others.is_empty() {

@@ -10,7 +10,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use ringwright_faults::{FaultKind, Rng, swarm};
 use turmoil::{Builder, Sim};
 
-use super::fault::{FOREIGN, Fault, HostList, SPARE};
+use super::fault::{FOREIGN, Fault, HostList, SPARE, replace};
 use super::machines::{Inventory, Machines, Roster, spare_name};
 use super::network::Network;
 use super::schedule::Schedule;
@@ -378,13 +378,17 @@ impl Trial {
 
     fn run_faults(&mut self, sim: &mut Sim<'_>, is_founded: bool) -> turmoil::Result {
         let (list, inventory) = (self.list_hosts(sim), self.inventory.clone());
-        let mut schedule = Schedule::draw(
-            &mut self.rng,
-            &list,
-            &self.kinds,
-            (sim.elapsed(), is_founded),
-            self.environment,
-        );
+        let start = (sim.elapsed(), is_founded);
+        let mut schedule = with_recorder(|recorder| {
+            Schedule::draw(
+                &mut self.rng,
+                &list,
+                &self.kinds,
+                start,
+                self.environment,
+                recorder,
+            )
+        });
         schedule.apply(&self.variant);
         self.spared.clone_from(&schedule.spared);
         self.lacks_foreign_disk = schedule
@@ -409,11 +413,7 @@ impl Trial {
         let mut awaited = None;
         loop {
             let (now, tick) = (sim.elapsed(), self.tick);
-            for fault in with_recorder(|it| schedule.take_due(now, tick, it)) {
-                with_recorder(|it| it.has_faults = true);
-                self.faults.push(fault.clone());
-                machines.begin(fault);
-            }
+            self.pass_faults(now, &mut schedule, &mut machines);
             for order in switch.take_due(now, has_good_switch || schedule.end <= now) {
                 machines.fence(sim, order);
             }
@@ -432,6 +432,19 @@ impl Trial {
                 machines.network.finish(sim);
                 return Ok(());
             }
+        }
+    }
+
+    /// Passes the faults that begin now, or whose ends have become known, to the machines.
+    fn pass_faults(&mut self, now: Duration, schedule: &mut Schedule, machines: &mut Machines<'_>) {
+        for fault in with_recorder(|it| schedule.take_shortened(now, it)) {
+            replace(&mut self.faults, &fault);
+            machines.shorten(&fault);
+        }
+        for fault in with_recorder(|it| schedule.take_due(now, self.tick, it)) {
+            with_recorder(|it| it.has_faults = true);
+            self.faults.push(fault.clone());
+            machines.begin(fault);
         }
     }
 

@@ -1,6 +1,7 @@
 //! [`OwnerGuard`], which a program holds while its node is a leader or owns a shard. It carries the
 //! fencing token, and tells the program when to stop.
 
+use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -120,7 +121,17 @@ impl OwnerGuard {
     /// Returns true while no other node can own the item. It compares the lease with the clock, so the answer is also right just after the
     /// process was paused or the machine was suspended. A hypervisor that pauses a virtual machine may stop that clock too.
     #[must_use]
+    #[track_caller]
     pub fn is_valid(&self) -> bool {
+        let is_valid = self.is_held();
+        if is_valid {
+            observer::mark_call("after the guard's check at", Location::caller());
+        }
+        is_valid
+    }
+
+    /// Like [`Self::is_valid`], for ringwright's own checks, which are no points for faults.
+    pub(crate) fn is_held(&self) -> bool {
         self.ownership.is_valid()
     }
 

@@ -1,11 +1,12 @@
 //! [`Apply`], a command with its options.
 
 use std::fmt;
+use std::panic::Location;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use ringwright_replica::{Condition, RequestId};
-use ringwright_runtime::BoxFuture;
+use ringwright_runtime::{BoxFuture, host, observer};
 
 use super::error::ApplyError;
 use super::handle::Handle;
@@ -21,17 +22,21 @@ pub struct Apply<'a, S: Machine> {
     command: Option<S::Command>,
     guard: Option<&'a OwnerGuard>,
     id: Option<RequestId>,
+    /// Where the program has issued the command. A search aims faults at each such place.
+    caller: &'static Location<'static>,
     /// The encoded reply, once the command is sent.
     reply: Option<BoxFuture<'a, Result<Vec<u8>, ApplyError>>>,
 }
 
 impl<'a, S: Machine> Apply<'a, S> {
+    #[track_caller]
     pub(super) fn new(replica: &'a Handle, command: S::Command) -> Self {
         Self {
             replica,
             command: Some(command),
             guard: None,
             id: None,
+            caller: Location::caller(),
             reply: None,
         }
     }
@@ -74,7 +79,7 @@ impl<'a, S: Machine> Apply<'a, S> {
 
     /// Returns the condition under which the replicas may apply the command.
     fn condition(&self, command: &S::Command) -> Result<Option<Condition>, ApplyError> {
-        if self.guard.is_some_and(|guard| !guard.is_valid()) {
+        if self.guard.is_some_and(|guard| !guard.is_held()) {
             return Err(ApplyError::Deposed);
         }
         // Unlike a hash of the encoded command, this digest doesn't depend on the order of a
@@ -91,6 +96,25 @@ impl<'a, S: Machine> Apply<'a, S> {
     }
 }
 
+/// Lets a search aim faults at a command that is being sent, and at the arrival of its reply.
+fn with_fault_points<'a, T: Send + 'a>(
+    reply: BoxFuture<'a, T>,
+    caller: &'static Location<'static>,
+) -> BoxFuture<'a, T> {
+    if host::simulated().is_none() {
+        return reply;
+    }
+    // Waiting here could change the order of a program's commands.
+    observer::mark_call("while sending the command at", caller);
+    Box::pin(async move {
+        let reply = reply.await;
+        if let Some(time) = observer::mark_call("after the command at", caller) {
+            tokio::time::sleep(time).await;
+        }
+        reply
+    })
+}
+
 /// The command is only moved and encoded, and never pinned.
 impl<S: Machine> Unpin for Apply<'_, S> {}
 
@@ -101,7 +125,8 @@ impl<S: Machine> Future for Apply<'_, S> {
         if let Some(command) = self.command.take() {
             let condition = self.condition(&command)?;
             let command = codec::encode(&command).ok_or(ApplyError::UnencodableCommand)?;
-            self.reply = Some(self.replica.apply(command, condition));
+            let reply = self.replica.apply(command, condition);
+            self.reply = Some(with_fault_points(reply, self.caller));
         }
         let reply = self
             .reply

@@ -270,6 +270,7 @@ impl<S: Machine> Replica<S> {
     /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already, and
     /// [`ApplyError::TooLong`] if the encoded command has more than 16 MiB.
     /// For any error, [`ApplyError::effect`] tells whether the command was applied.
+    #[track_caller]
     pub fn apply(&self, command: S::Command) -> Apply<'_, S> {
         Apply::new(&self.0, command)
     }
@@ -392,6 +393,8 @@ impl<S: Machine> Replica<S> {
         read: impl FnOnce(&S) -> T + Send + 'static,
         linearizable: bool,
     ) -> Result<(u64, T), ReadError> {
+        // An `async fn` can't know its caller, but the name of a closure's type shows its function.
+        let caller = std::any::type_name_of_val(&read);
         let (reply, answer) = oneshot::channel();
         let query = move |state: Result<(u64, &dyn DynMachine), ReadError>| {
             let result = state.map(|(index, state)| {
@@ -402,6 +405,13 @@ impl<S: Machine> Replica<S> {
         };
         self.0.query(Box::new(query), linearizable);
         let result = answer.await.map_err(|_| self.0.why_ended())??;
+        // The state may change between this read and whatever the program does about it.
+        if linearizable
+            && let Some(time) =
+                observer::mark_call("after a read in", &caller.trim_end_matches("::{{closure}}"))
+        {
+            tokio::time::sleep(time).await;
+        }
         // A panic of the closure is passed on to its caller, so that it doesn't end the replica's task.
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
