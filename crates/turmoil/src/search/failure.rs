@@ -1,8 +1,10 @@
 //! [`Failure`], the report of a search that has failed.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
+
+use tracing::Level;
 
 use super::fault::Fault;
 use super::page;
@@ -13,8 +15,8 @@ use crate::timeline::{Entry, Event};
 /// Equal events within this time share a line.
 const SAME_MOMENT: Duration = Duration::from_millis(300);
 /// The most lines of a short timeline that show members, owners, the program's events, the nodes' warnings,
-/// and fencing.
-const LINES_MAX: [usize; 5] = [5, 8, 10, 2, 8];
+/// fencing, and the program's warnings and errors.
+const LINES_MAX: [usize; 6] = [5, 8, 10, 3, 8, 6];
 /// The most numbers of an error that are looked for in the program's events.
 const NUMBERS_MAX: usize = 4;
 
@@ -112,6 +114,7 @@ fn topic(event: &Event) -> Option<usize> {
     match event {
         Event::Members(..) => Some(0),
         Event::Ownership(..) => Some(1),
+        Event::Program(Level::ERROR | Level::WARN, _) => Some(5),
         Event::Program(..) => Some(2),
         Event::Node(_) => Some(3),
         Event::Fencing(_) => Some(4),
@@ -173,8 +176,9 @@ fn excerpt(run: &Run) -> Vec<String> {
     let mut shown = faults.clone();
     // The program's events with a rare number from the error, such as an order's id, come first.
     let mentions = |number| {
-        of_topic(Some(2))
+        [of_topic(Some(2)), of_topic(Some(5))]
             .into_iter()
+            .flatten()
             .filter(|at| numbers(&lines[*at].text).any(|it| it == number))
             .collect::<Vec<_>>()
     };
@@ -185,11 +189,7 @@ fn excerpt(run: &Run) -> Vec<String> {
         .flatten()
         .collect();
     for (topic, count) in LINES_MAX.into_iter().enumerate() {
-        let mut own = of_topic(Some(topic));
-        // Nodes also warn during an ordinary first start.
-        own.retain(|at| {
-            !matches!(lines[*at].first.event, Event::Node(_)) || faults.first() < Some(at)
-        });
+        let own = of_topic(Some(topic));
         let anchors: Vec<_> = faults
             .iter()
             .map(|at| own.partition_point(|it| it < at))
@@ -207,6 +207,19 @@ fn excerpt(run: &Run) -> Vec<String> {
         };
         let mut ranks: Vec<_> = (0..own.len()).rev().collect();
         ranks.sort_by_key(|rank| (!evidence.contains(&own[*rank]), distance(*rank)));
+        // A frequent warning must not crowd out a rare one, so each wording gets a line first.
+        if topic == 5 {
+            let mut seen = BTreeMap::<String, usize>::new();
+            ranks.sort_by_cached_key(|rank| {
+                let wording = lines[own[*rank]]
+                    .text
+                    .replace(|it: char| it.is_ascii_digit(), "");
+                *seen
+                    .entry(wording)
+                    .and_modify(|count| *count += 1)
+                    .or_default()
+            });
+        }
         shown.extend(ranks.into_iter().take(count).map(|rank| own[rank]));
     }
     shown.sort_unstable();

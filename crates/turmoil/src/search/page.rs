@@ -1,4 +1,4 @@
-//! Writes the timeline of a failed run as an HTML page: lanes for faults, members and owners, above a table of all events.
+//! Writes the timeline of a failed run as an HTML page: lanes for faults, hosts and owners, above a table of all events.
 //!
 //! The pages of `ringwright-run` show the step engine's runs, and would add that engine to every user's build.
 
@@ -9,17 +9,19 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs, io};
 
+use tracing::Level;
+
 use super::run::Run;
 use crate::timeline::{Entry, Event, Item};
 
 /// The most rows of the table. A longer timeline loses its beginning.
 const ROWS_MAX: usize = 20_000;
-/// The most lanes.
-const LANES_MAX: usize = 80;
+/// The most lanes for owners.
+const OWNER_LANES_MAX: usize = 80;
 
 /// A period in a lane.
 struct Bar {
-    /// Its time. The end is [`Duration::MAX`] while it lasts.
+    /// Its time. The end is [`Duration::MAX`] while it lasts. A mark has an empty time.
     time: Range<Duration>,
     /// Its CSS class.
     class: &'static str,
@@ -64,59 +66,102 @@ fn item_name(Item { group, key }: &Item) -> String {
     }
 }
 
-/// Returns the lanes with their titles. Each owner of an item has its own lane, so that an overlap shows.
-fn lanes(run: &Run) -> Vec<(String, Vec<Bar>)> {
-    let mut lanes = BTreeMap::<(Option<&Item>, &str), Vec<Bar>>::new();
-    for Entry { time, host, event } in &run.timeline {
-        let close = |bars: &mut Vec<Bar>| {
-            bars.last_mut()
-                .into_iter()
-                .for_each(|it| it.time.end = it.time.end.min(*time));
-        };
-        let (item, next) = match event {
-            Event::Members(ids, true) => (None, Some(("members", format!("{ids:?}")))),
-            Event::Members(ids, false) => (None, Some(("alone", format!("{ids:?}, no quorum")))),
-            Event::Ownership(item, token) => (
-                Some(item),
-                token.map(|it| ("owners", format!("token {it}"))),
-            ),
-            Event::ProcessEnded => {
-                lanes
-                    .iter_mut()
-                    .filter(|((_, own), _)| **own == **host)
-                    .for_each(|(_, bars)| close(bars));
+/// Returns the CSS class of an event's row and of its mark.
+fn class(event: &Event) -> &'static str {
+    match event {
+        Event::Ownership(..) => "owners",
+        Event::Members(..) => "members",
+        Event::Program(Level::ERROR | Level::WARN, _) | Event::Node(_) => "warnings",
+        Event::Program(..) => "program",
+        Event::Fencing(_) => "fencing",
+        _ => "faults",
+    }
+}
+
+/// Ends the last of these bars.
+fn close(bars: &mut [Bar], time: Duration) {
+    if let Some(bar) = bars.last_mut() {
+        bar.time.end = bar.time.end.min(time);
+    }
+}
+
+/// Returns a host's own lane: its members, its times without power, and a mark for each log event.
+fn host_lane(name: &str, rows: &[Entry]) -> Vec<Bar> {
+    let (mut bars, mut marks) = (Vec::new(), Vec::new());
+    for Entry { time, event, .. } in rows.iter().filter(|entry| *entry.host == *name) {
+        let next = match event {
+            Event::Members(ids, true) => Some(("members", format!("{ids:?}"))),
+            Event::Members(ids, false) => Some(("alone", format!("{ids:?}, no quorum"))),
+            Event::Power(false) => Some(("off", "off".into())),
+            Event::Power(true) | Event::ProcessEnded => None,
+            Event::Ownership(..) => continue,
+            _ => {
+                marks.push(Bar {
+                    time: *time..*time,
+                    class: class(event),
+                    text: event.to_string(),
+                });
                 continue;
             }
-            _ => continue,
         };
-        let bars = lanes.entry((item, host)).or_default();
-        close(bars);
+        close(&mut bars, *time);
         bars.extend(next.map(|(class, text)| Bar {
             time: *time..Duration::MAX,
             class,
             text,
         }));
     }
-    let faults = run.faults.iter().map(|it| {
-        (
-            it.describe(),
-            vec![Bar {
-                time: it.time.clone(),
-                class: "faults",
-                text: format!("{:?}", it.kind),
-            }],
-        )
+    // Later elements cover earlier elements.
+    marks.sort_by_key(|mark| (mark.class == "fencing", mark.class != "program"));
+    bars.extend(marks);
+    bars
+}
+
+/// Returns a lane for each owner of each item, so that an overlap shows.
+fn owner_lanes(run: &Run) -> impl Iterator<Item = (String, Vec<Bar>)> {
+    // An assignment may have more items than the page has lanes, so its items come last.
+    let mut lanes = BTreeMap::<(bool, &Item, &str), Vec<Bar>>::new();
+    for Entry { time, host, event } in &run.timeline {
+        if let Event::Ownership(item, token) = event {
+            let bars = lanes.entry((!item.key.is_empty(), item, host)).or_default();
+            close(bars, *time);
+            bars.extend(token.map(|token| Bar {
+                time: *time..Duration::MAX,
+                class: "owners",
+                text: format!("token {token}"),
+            }));
+        } else if *event == Event::ProcessEnded {
+            let own = lanes
+                .iter_mut()
+                .filter(|((.., owner), _)| **owner == **host);
+            own.for_each(|(_, bars)| close(bars, *time));
+        }
+    }
+    let lanes = lanes.into_iter().take(OWNER_LANES_MAX);
+    lanes.map(|((_, item, host), bars)| (format!("{} on {host}", item_name(item)), bars))
+}
+
+/// Returns the lanes with their titles: faults, hosts and owners.
+fn lanes(run: &Run, rows: &[Entry]) -> Vec<(String, Vec<Bar>)> {
+    let faults = run.faults.iter().map(|fault| {
+        let bar = Bar {
+            time: fault.time.clone(),
+            class: "faults",
+            text: format!("{:?}", fault.kind),
+        };
+        (fault.describe(), vec![bar])
     });
-    let mut lanes = Vec::from_iter(lanes);
-    // An assignment may have more items than the page has lanes.
-    lanes.sort_by_key(|((item, _), _)| item.is_some_and(|it| !it.key.is_empty()));
-    let titled = lanes.into_iter().map(|((item, host), bars)| {
-        (
-            format!("{} on {host}", item.map_or("members".into(), item_name)),
-            bars,
-        )
-    });
-    faults.chain(titled).take(LANES_MAX).collect()
+    // A spare machine, or a client that the test has added later, is only known by its events.
+    let mut names: Vec<&str> = run.hosts.iter().map(String::as_str).collect();
+    for entry in rows {
+        if !entry.host.is_empty() && !names.contains(&&*entry.host) {
+            names.push(&entry.host);
+        }
+    }
+    let hosts = names
+        .into_iter()
+        .map(|name| (name.into(), host_lane(name, rows)));
+    faults.chain(hosts).chain(owner_lanes(run)).collect()
 }
 
 fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result {
@@ -129,36 +174,36 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
     let end = run.time.max(Duration::from_millis(1));
     let percent = |at: Duration| 100.0 * at.min(end).div_duration_f64(end);
     let rows = &run.timeline[run.timeline.len().saturating_sub(ROWS_MAX)..];
-    write!(
+    writeln!(
         page,
-        "<div class=lanes><div>simulated time</div><div class=lane>"
+        "<label>zoom <input type=range id=zoom min=0 max=10 step=any value=0></label> \
+         or Ctrl and the wheel<div id=view><div class=lanes><div>simulated time</div>\
+         <div class=lane id=axis data-seconds={}>",
+        end.as_secs_f64()
     )?;
-    let marks = (0..).map(|mark| Duration::from_secs(mark * (end.as_secs() / 12 + 1)));
-    for at in marks.take_while(|at| *at < end) {
-        write!(
-            page,
-            "<span style='left:{:.2}%'>{} s</span>",
-            percent(at),
-            at.as_secs()
-        )?;
-    }
-    for (title, bars) in lanes(run) {
+    for (title, bars) in lanes(run, rows) {
         writeln!(page, "</div><div>{}</div><div class=lane>", escape(&title))?;
         for Bar { time, class, text } in bars {
-            let (left, anchor) = (
-                percent(time.start),
-                rows.partition_point(|it| it.time < time.start),
-            );
+            let anchor = rows.partition_point(|entry| entry.time < time.start);
+            let (left, text) = (percent(time.start), escape(&text));
             let width = percent(time.end) - left;
+            let (shape, label) = if time.is_empty() {
+                ("mark", "")
+            } else {
+                ("bar", &*text)
+            };
             writeln!(
                 page,
-                "<a class={class} href=#{anchor} title='{text}' style='left:{left:.2}%;width:{width:.2}%'>{text}</a>"
+                "<a class='{shape} {class}' href=#{anchor} title='{text}' \
+                 style='left:{left:.5}%;width:{width:.5}%'>{label}</a>"
             )?;
         }
     }
     writeln!(
         page,
-        "</div></div><p>Each lane shows what one host believes; a paused host learns late. A bar leads to its event.</p>"
+        "</div></div></div><p>Each lane shows what one host believes; a paused host learns late. \
+         Marks are log events: grey for routine, orange for warnings, purple for fencing. \
+         A bar or a mark leads to its event.</p>"
     )?;
     for class in ["members", "owners", "program", "warnings"] {
         writeln!(
@@ -168,17 +213,14 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
     }
     writeln!(page, "<table>")?;
     for (anchor, Entry { time, host, event }) in rows.iter().enumerate() {
-        let (class, text) = match event {
-            Event::Ownership(item, Some(token)) => (
-                "owners",
-                format!("wins {} with token {token}", item_name(item)),
-            ),
-            Event::Ownership(item, None) => ("owners", format!("loses {}", item_name(item))),
-            Event::Members(..) => ("members", event.to_string()),
-            Event::Program(..) => ("program", event.to_string()),
-            Event::Node(_) => ("warnings", event.to_string()),
-            _ => ("faults", event.to_string()),
+        let text = match event {
+            Event::Ownership(item, Some(token)) => {
+                format!("wins {} with token {token}", item_name(item))
+            }
+            Event::Ownership(item, None) => format!("loses {}", item_name(item)),
+            _ => event.to_string(),
         };
+        let class = class(event);
         writeln!(
             page,
             "<tr id={anchor} class={class}><td>{:.3} s<td>{}<td>{}",

@@ -51,6 +51,8 @@ pub(super) struct Run {
     pub(super) time: Duration,
     /// What has happened, in the order in which the hosts ran.
     pub(super) timeline: Vec<Entry>,
+    /// The names of all hosts and clients.
+    pub(super) hosts: Vec<String>,
     /// What the cluster has done.
     pub(super) work: Work,
     /// See [`Trial::lacks_foreign_disk`].
@@ -317,6 +319,7 @@ impl<'a> Runner<'a> {
             lacks_foreign_disk: trial.lacks_foreign_disk,
             disks: trial.disks(),
             faults: trial.faults,
+            hosts: trial.all_names,
             error,
             time,
             timeline: recorder.timeline,

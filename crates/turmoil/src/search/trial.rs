@@ -67,6 +67,8 @@ pub struct Trial {
     pub(super) faults: Vec<Fault>,
     /// The hosts from `Sim::client` and `Sim::host` that were running when [`Trial::run`] failed.
     pub(super) running: Vec<String>,
+    /// The names of all hosts and clients, once [`Trial::run`] has ended.
+    pub(super) all_names: Vec<String>,
     /// See [`Trial::reorder_connections`].
     reorders_connections: bool,
     /// True once the test has called [`Trial::run`].
@@ -167,6 +169,7 @@ impl Trial {
             has_run: false,
             reorders_connections: false,
             running: Vec::new(),
+            all_names: Vec::new(),
             lacks_foreign_disk: false,
             spared: Vec::new(),
             names: Vec::new(),
@@ -320,8 +323,9 @@ impl Trial {
             .and_then(|is_founded| self.run_faults(sim, is_founded));
         power::disconnect_all();
         with_recorder(|it| (it.is_between_steps, it.aiming_tick) = (false, None));
+        let list = self.list_hosts(sim);
+        self.all_names = list.names[..list.regular].to_vec();
         if result.is_err() {
-            let list = self.list_hosts(sim);
             self.running = list.names[list.machines..list.regular]
                 .iter()
                 .filter(|it| sim.is_host_running(it.as_str()))
