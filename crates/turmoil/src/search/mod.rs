@@ -84,7 +84,14 @@ pub struct Search {
 }
 
 impl Search {
-    /// Searches these seeds, or only the one in the environment variable `RINGWRIGHT_SEED`.
+    /// Searches these seeds, unless the environment asks for other seeds:
+    ///
+    /// | variable | each search tries |
+    /// |---|---|
+    /// | `RINGWRIGHT_SEED=7` | only this seed, whatever the other variables say |
+    /// | `RINGWRIGHT_SEEDS=1000` | so many seeds, from the start of its range |
+    /// | `RINGWRIGHT_SEEDS=500..900` | these seeds |
+    /// | `RINGWRIGHT_SECONDS=600` | one seed after another for so much real time; with `RINGWRIGHT_SEEDS`, at most those seeds |
     ///
     /// # Panics
     /// Panics if the range is empty.
@@ -115,7 +122,8 @@ impl Search {
         self
     }
 
-    /// Fails the search unless some seed calls `ringwright::simulation::reached` or `fault_point` with this name. A replay is exempt.
+    /// Fails the search unless some seed calls `ringwright::simulation::reached` or `fault_point` with this name. A replay is exempt,
+    /// and so is a search that the environment has cut to fewer seeds.
     pub fn must_reach(mut self, name: &'static str) -> Self {
         self.required.push(name);
         self
@@ -144,7 +152,7 @@ impl Search {
     /// Like [`Search::run`], but returns the failure.
     ///
     /// # Panics
-    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` isn't as in a report.
+    /// Panics if a [variable](Search::new) is invalid, or `RINGWRIGHT_FAULTS` isn't as in a report.
     pub fn find(&self, test: impl Fn(&mut Trial) -> turmoil::Result + Sync) -> Option<Failure> {
         let show = |summary| {
             announce(&format!(
@@ -164,7 +172,7 @@ impl Search {
     /// [`Search::must_reach`].
     ///
     /// # Panics
-    /// Panics if `RINGWRIGHT_SEED` or `RINGWRIGHT_FAULTS` isn't as in a report.
+    /// Panics if a [variable](Search::new) is invalid, or `RINGWRIGHT_FAULTS` isn't as in a report.
     pub fn try_run(
         &self,
         test: impl Fn(&mut Trial) -> turmoil::Result + Sync,
@@ -185,16 +193,15 @@ impl Search {
                         panic!("{FAULTS}={text}: expected a list like `2,5:300ms,fast-net`")
                     })
                 });
-        let (first, count) = selected.map_or(
-            (self.seeds.start, self.seeds.end - self.seeds.start),
-            |seed| (seed, 1),
-        );
+        let (seeds, budget) = seeds::of_search(self.seeds.clone());
+        let (first, count) =
+            selected.map_or((seeds.start, seeds.end - seeds.start), |seed| (seed, 1));
         let Results {
             summary,
             failed,
             idle,
             unstarted,
-        } = run_seeds(&runner, first, count, &variant);
+        } = run_seeds(&runner, (first, count), budget, &variant);
         if let Some(run) = failed {
             return Err(explain(&runner, run));
         }
@@ -222,7 +229,9 @@ impl Search {
             .copied()
             .filter(|it| !summary.reached.contains_key(*it))
             .collect();
-        if selected.is_none() && !missed.is_empty() {
+        // A condition may be too rare for fewer seeds than the test has asked for.
+        let is_complete = summary.seeds as u64 >= self.seeds.end - self.seeds.start;
+        if selected.is_none() && is_complete && !missed.is_empty() {
             return Err(Failure::of_search(
                 first,
                 format!("no seed has reached `{}`", missed.join("` or `")),
@@ -247,12 +256,24 @@ struct Results {
 }
 
 /// Runs `count` seeds on all cores, up to the lowest seed that fails. Which seed that is doesn't depend on the number of cores.
+/// After the real time `budget`, no more seeds begin, but at least one seed runs.
 #[expect(clippy::disallowed_methods, reason = "progress is shown in real time")]
-fn run_seeds(runner: &Runner<'_>, first: u64, count: u64, variant: &Variant) -> Results {
+fn run_seeds(
+    runner: &Runner<'_>,
+    (first, count): (u64, u64),
+    budget: Option<Duration>,
+    variant: &Variant,
+) -> Results {
     let [next, end] = [0, count].map(AtomicU64::new);
-    let shared = Mutex::new((Results::default(), Instant::now()));
+    let start = Instant::now();
+    let shared = Mutex::new((Results::default(), start));
+    let take_index = || {
+        let is_late = budget.is_some_and(|budget| start.elapsed() >= budget);
+        (!is_late || next.load(Ordering::Relaxed) == 0)
+            .then(|| next.fetch_add(1, Ordering::Relaxed))
+    };
     let work = || {
-        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let indices = std::iter::from_fn(take_index);
         for index in indices.take_while(|index| *index < end.load(Ordering::Relaxed)) {
             let run = runner.run(first + index, variant, true);
             let is_sampled = index < REPEATED_FIRST || index.is_multiple_of(REPEATED_INTERVAL);
@@ -280,8 +301,9 @@ fn run_seeds(runner: &Runner<'_>, first: u64, count: u64, variant: &Variant) -> 
             }
             if reported_at.elapsed() >= PROGRESS_INTERVAL {
                 *reported_at = Instant::now();
+                let total = budget.map_or(format!(" of {count}"), |_| String::new());
                 announce(&format!(
-                    "search in {}: {} of {count} seeds",
+                    "search in {}: {}{total} seeds",
                     runner.name, summary.seeds
                 ));
             }
