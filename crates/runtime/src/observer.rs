@@ -83,7 +83,7 @@ pub trait Observer {
     fn on_fault_point(&self, name: &str) -> Option<Duration>;
 
     /// Like [`Self::on_fault_point`], for a point in one of ringwright's own calls.
-    fn on_call(&self, _name: &str) -> Option<Duration> {
+    fn on_call(&self, _what: &'static str, _place: &dyn Display) -> Option<Duration> {
         None
     }
 }
@@ -114,8 +114,8 @@ pub fn fault_point(name: &str) -> Option<Duration> {
 
 /// Marks a point in one of ringwright's own calls. `what` and `place` together name the point.
 /// Returns how long a task that can wait has to wait for a fault; always `None` in production.
-pub fn mark_call(what: &str, place: &dyn Display) -> Option<Duration> {
-    OBSERVER.get()?.on_call(&format!("{what} {place}"))
+pub fn mark_call(what: &'static str, place: &dyn Display) -> Option<Duration> {
+    OBSERVER.get()?.on_call(what, place)
 }
 
 /// Like [`catch_unwind`], for a panic of the program's state that the node survives.

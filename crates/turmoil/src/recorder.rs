@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -29,8 +30,18 @@ pub(crate) enum Trigger {
     OwnersRequest,
     /// A task of the host waits at the fault point with this name.
     Point(String),
-    /// The host is at a point in one of ringwright's own calls. The text describes the moment.
-    Call(String),
+    /// The host is at a point in one of ringwright's own calls. The two texts describe the moment: the kind
+    /// of call, and its place in the program or its subject.
+    Call(&'static str, String),
+}
+
+impl Trigger {
+    pub(crate) fn kind_of_call(&self) -> Option<&'static str> {
+        match self {
+            Self::Call(what, _) => Some(what),
+            _ => None,
+        }
+    }
 }
 
 /// What the cluster has done in a run.
@@ -224,7 +235,7 @@ impl Recorder {
         let has_moved = self.work.resources.on_change(now, host, name, change);
         self.work.failovers += usize::from(has_moved && self.has_faults);
         if matches!(change, ResourceChange::Stopping) {
-            self.on_point(Trigger::Call("while it stops a resource".into()));
+            self.on_point(Trigger::Call("while it stops", name.into()));
         }
     }
 
@@ -236,7 +247,7 @@ impl Recorder {
         };
         self.push(host, Event::Fencing(text));
         if result.is_none() {
-            self.on_point(Trigger::Call("while it fences".into()));
+            self.on_point(Trigger::Call("while it fences", "a node".into()));
         }
     }
 
@@ -310,7 +321,7 @@ impl Observer for ThreadObserver {
         with(|it| it.on_point(Trigger::Point(name.into())))?
     }
 
-    fn on_call(&self, name: &str) -> Option<Duration> {
-        with(|it| it.on_point(Trigger::Call(name.into())))?
+    fn on_call(&self, what: &'static str, place: &dyn Display) -> Option<Duration> {
+        with(|it| it.on_point(Trigger::Call(what, place.to_string())))?
     }
 }

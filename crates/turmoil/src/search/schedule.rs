@@ -37,6 +37,23 @@ const UNTIL_FAILOVER_PERMILLE: u32 = 400;
 /// The upper limits for the time from a failover to the end of its fault in milliseconds. Each
 /// fault draws its limit from this list.
 const RETURN_DELAYS: [u64; 4] = [0, 100, 500, 2000];
+/// The kinds of the faults that are added to force failovers. The kinds after which the old owner
+/// goes on with its old memory are listed twice, because they show more bugs.
+const FORCING: [K; 11] = [
+    K::Pause,
+    K::Pause,
+    K::Stall,
+    K::Stall,
+    K::Cut,
+    K::Cut,
+    K::CutFromCluster,
+    K::CutFromCluster,
+    K::Crash,
+    K::Kill,
+    K::Stop,
+];
+/// The numbers of such faults. Each seed draws its number from this list.
+const FORCING_COUNTS: [u32; 4] = [0, 1, 2, 2];
 /// How many aimed faults in a thousand last at least as long as a failover.
 const LENGTHENED_PERMILLE: u32 = 400;
 /// One fault in so many goes to a host outside the cluster, if its kind can hit such a host. As many faults have such a host as their
@@ -105,10 +122,11 @@ pub(super) struct Schedule {
 
 impl Schedule {
     /// Draws faults that are due from `start`. Only a cluster that `is_founded` can do without a minority of its nodes.
+    /// `kinds` are this seed's kinds, and `allowed` are all kinds of the search.
     pub(super) fn draw(
         rng: &mut Rng,
         hosts: &HostList,
-        kinds: &[K],
+        [kinds, allowed]: [&[K]; 2],
         (start, is_founded): (Duration, bool),
         environment: Environment,
         recorder: &Recorder,
@@ -141,17 +159,13 @@ impl Schedule {
         } else {
             hosts.nodes
         };
+        let lengths = LENGTHS.map(Duration::from_millis);
         let mut generator = FaultGenerator {
             // No protocol can keep its data if a majority loses its disks, even if only the shrunken cluster's majority does.
             damaged_max: fewest_voters.saturating_sub(1) / 2,
             exclusive: &[&[K::Resize, K::Upgrade], EXCHANGES],
             delay_max: DELAY_MAX,
-            ..FaultGenerator::new(
-                nodes,
-                kinds,
-                start..start + period,
-                &LENGTHS.map(Duration::from_millis),
-            )
+            ..FaultGenerator::new(nodes, kinds, start..start + period, &lengths)
         };
         if rng.chance(SPARING_PERMILLE)
             && is_founded
@@ -164,13 +178,32 @@ impl Schedule {
         }
         let count = rng.range(1, FAULTS_MAX);
         for (number, drawn) in generator.overlapping(rng, count).into_iter().enumerate() {
-            schedule.add(number, drawn);
+            schedule.add(number, drawn, false);
+        }
+        // Most of the faults above are too short or too mild for a failover, or they overlap so
+        // that no quorum is left. So further faults force failovers, one after the other.
+        let forcing: Vec<_> = FORCING
+            .into_iter()
+            .filter(|kind| allowed.contains(kind))
+            .collect();
+        if let Some(time) = failover_time.filter(|_| !forcing.is_empty()) {
+            for turn in 0..*rng.pick(&FORCING_COUNTS) {
+                let due = start + (time + FAILOVER_MARGIN) * turn;
+                let generator = FaultGenerator {
+                    victims: generator.victims.clone(),
+                    ..FaultGenerator::new(nodes, &forcing, due..due + PATIENCE, &lengths)
+                };
+                for drawn in generator.overlapping(rng, 1) {
+                    schedule.add(schedule.pending.len(), drawn, true);
+                }
+            }
         }
         schedule
     }
 
-    /// Adds a fault that was drawn for the nodes, and perhaps turns it against another host.
-    fn add(&mut self, number: usize, mut drawn: ringwright_faults::Fault) {
+    /// Adds a fault that was drawn for the nodes, and perhaps turns it against another host. A fault
+    /// that `is_forcing` stays with the nodes, is aimed, and lasts until a failover or longer.
+    fn add(&mut self, number: usize, mut drawn: ringwright_faults::Fault, is_forcing: bool) {
         let (hosts, kind, mut rng) = (
             &self.hosts,
             drawn.kind,
@@ -183,7 +216,7 @@ impl Schedule {
             _ => hosts.nodes,
         };
         // Spared nodes have to keep their databases and clients too.
-        if reach > hosts.nodes && self.spared.is_empty() {
+        if reach > hosts.nodes && self.spared.is_empty() && !is_forcing {
             let outside =
                 u32::try_from(rng.range(hosts.nodes as u64 + 1, reach as u64)).expect("few hosts");
             match rng.below(OUTSIDE_ONE_IN) {
@@ -196,12 +229,12 @@ impl Schedule {
         let may_aim = !kind.loses_data()
             && !matches!(kind, K::Resize | K::Upgrade)
             && !hosts.is_outside(drawn.host);
-        let stage = if may_aim && rng.chance(AIMED_PERMILLE) {
+        let stage = if is_forcing || may_aim && rng.chance(AIMED_PERMILLE) {
             Stage::Unaimed
         } else {
             Stage::Fixed
         };
-        if stage == Stage::Unaimed && rng.chance(LENGTHENED_PERMILLE) {
+        if is_forcing || stage == Stage::Unaimed && rng.chance(LENGTHENED_PERMILLE) {
             let length = self.failover_time.unwrap_or(FAILOVER_TIME);
             drawn.time.end = drawn.time.end.max(drawn.time.start + length);
         }
@@ -284,7 +317,7 @@ impl Schedule {
             if let Some(victim) = self.victim(&host) {
                 let is_new = self.known.get_or_insert_default().insert(trigger.clone());
                 let is_rare = trigger == Trigger::Failover && recorder.has_faults
-                    || is_new && matches!(trigger, Trigger::Point(_) | Trigger::Call(_));
+                    || is_new && matches!(trigger, Trigger::Point(_) | Trigger::Call(..));
                 // The triggers of the first call are from the whole time before.
                 self.on_trigger(now, &trigger, victim, is_rare && !is_first);
             }
@@ -396,7 +429,7 @@ impl Schedule {
                 Trigger::Write => (Duration::ZERO, "during a TCP write".into()),
                 Trigger::OwnersRequest => (Duration::ZERO, "during its request as an owner".into()),
                 Trigger::Point(name) => (Duration::ZERO, format!("at `{name}`")),
-                Trigger::Call(moment) => (Duration::ZERO, moment.clone()),
+                Trigger::Call(what, place) => (Duration::ZERO, format!("{what} {place}")),
             };
             let at = now + pending.rng.duration(delay_max);
             return pending.fix(&self.hosts, victim, at, aim);
@@ -446,14 +479,18 @@ fn choose_trigger(rng: &mut Rng, known: &BTreeSet<Trigger>, has_owners: bool) ->
         .partition(|it| matches!(it, Trigger::Point(_)));
     let (calls, others): (Vec<_>, Vec<_>) = others
         .into_iter()
-        .partition(|trigger| matches!(trigger, Trigger::Call(_)));
+        .partition(|trigger| matches!(trigger, Trigger::Call(..)));
     if rng.chance(400) && !points.is_empty() {
         Some(Stage::Armed((*rng.pick(&points)).clone(), rng.below(2)))
     } else if !calls.is_empty() && rng.chance(400) {
-        Some(Stage::Armed(
-            Trigger::clone(*rng.pick(&calls)),
-            rng.below(2),
-        ))
+        // A kind of call comes first, so that a program's many commands don't hide its one read.
+        let kinds: BTreeSet<_> = calls.iter().map(|call| call.kind_of_call()).collect();
+        let kind = *rng.pick(&Vec::from_iter(kinds));
+        let places: Vec<_> = calls
+            .into_iter()
+            .filter(|call| call.kind_of_call() == kind)
+            .collect();
+        Some(Stage::Armed((*rng.pick(&places)).clone(), rng.below(2)))
     } else if rng.chance(400) && known.contains(&Trigger::OwnersRequest) {
         Some(Stage::Armed(Trigger::OwnersRequest, rng.below(SKIPPED_MAX)))
     } else if (rng.chance(600) || !has_owners) && !others.is_empty() {

@@ -59,6 +59,8 @@ pub struct Trial {
     pub(super) environment: Environment,
     /// The kinds of fault for this seed. Each seed leaves most kinds out altogether (Groce and others, "Swarm Testing").
     kinds: Vec<FaultKind>,
+    /// All kinds of fault of the search.
+    allowed_kinds: Vec<FaultKind>,
     /// What shrinking has changed.
     variant: Variant,
     /// The machines.
@@ -149,6 +151,7 @@ impl Trial {
             .chain(FAVOURED.iter().filter(|it| kinds.contains(it)))
             .copied()
             .collect();
+        let allowed_kinds = kinds.to_vec();
         let kinds = swarm(&mut rng, &weighted, KINDS_MAX);
         if kinds.contains(&FaultKind::SecondProcess) {
             hosts.prepare_second_processes();
@@ -157,6 +160,7 @@ impl Trial {
             seed,
             environment,
             kinds,
+            allowed_kinds,
             variant: variant.clone(),
             inventory: Inventory {
                 hosts,
@@ -387,7 +391,7 @@ impl Trial {
             Schedule::draw(
                 &mut self.rng,
                 &list,
-                &self.kinds,
+                [&self.kinds, &self.allowed_kinds],
                 start,
                 self.environment,
                 recorder,
