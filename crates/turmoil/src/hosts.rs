@@ -13,9 +13,9 @@ use tokio::task::spawn_local;
 use turmoil::Sim;
 
 use crate::disk::Disk;
-use crate::net::routes;
 use crate::pause::Pause;
 use crate::process::{self, Program};
+use crate::routes;
 use crate::system::System;
 use crate::{panics, power, recorder, tunnel};
 

@@ -31,6 +31,7 @@ mod power;
 mod process;
 mod recorder;
 mod resources;
+mod routes;
 mod search;
 mod seeds;
 mod system;
@@ -48,8 +49,7 @@ pub use seeds::seeds;
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::power::PowerRequest;
-    pub use crate::system::{Delivery, Outgoing, System};
+    pub use crate::system::{Delivery, Outgoing, PowerRequest, System};
 }
 
 /// The examples of the README are tests.

@@ -7,8 +7,6 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
 
-use tokio::sync::oneshot;
-
 use crate::system::System;
 
 thread_local! {
@@ -40,12 +38,8 @@ thread_local! {
 /// * `Unsupported` outside [`Trial::run`](crate::Trial::run). With [`SimHosts`](crate::SimHosts),
 ///   pass the request to the test, and call `Sim::crash` there.
 pub async fn power_cycle(host: &str) -> io::Result<()> {
-    let (sender, answer) = oneshot::channel();
-    OUTLETS.with_borrow(|outlets| match outlets.get(host) {
-        Some(system) => {
-            system.request_power_cycle(PowerRequest(sender));
-            Ok(())
-        }
+    let answer = OUTLETS.with_borrow(|outlets| match outlets.get(host) {
+        Some(system) => Ok(system.request_power_cycle()),
         None if outlets.is_empty() => Err(io::Error::new(
             io::ErrorKind::Unsupported,
             "`power_cycle` only works during `Trial::run`",
@@ -58,18 +52,6 @@ pub async fn power_cycle(host: &str) -> io::Result<()> {
     answer
         .await
         .map_err(|_| io::Error::other("the power switch has failed"))
-}
-
-/// A call of [`power_cycle`] that waits for its answer. Dropping the request fails the call.
-#[derive(Debug)]
-pub struct PowerRequest(oneshot::Sender<()>);
-
-impl PowerRequest {
-    /// Tells the caller that the machine has lost power.
-    pub fn confirm(self) {
-        // The caller may be gone.
-        let _ = self.0.send(());
-    }
 }
 
 impl System {

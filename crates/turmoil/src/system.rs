@@ -14,12 +14,12 @@ use std::time::Duration;
 use ringwright_faults::Rng;
 use ringwright_runtime::host::{self, Endpoint, QUOTED_LEN, Report};
 use ringwright_runtime::watch;
+use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
 
 use crate::disk::Disk;
-use crate::net::routes;
 use crate::pause::{Pause, TaskBlocker};
-use crate::power::PowerRequest;
+use crate::routes;
 
 /// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the process while it does so, unless the other
 /// tasks leave each other alone. So after a panic, our tasks are cancelled in advance, and leaked instead of dropped.
@@ -62,6 +62,19 @@ pub enum Delivery {
     Full,
     /// No socket is bound to the address.
     Closed,
+}
+
+/// A call of [`power_cycle`](crate::power_cycle) that waits for its answer. Dropping the request
+/// fails the call.
+#[derive(Debug)]
+pub struct PowerRequest(oneshot::Sender<()>);
+
+impl PowerRequest {
+    /// Tells the caller that the machine has lost power.
+    pub fn confirm(self) {
+        // The caller may be gone.
+        let _ = self.0.send(());
+    }
 }
 
 /// The receive queue of one socket.
@@ -334,8 +347,10 @@ impl System {
         }
     }
 
-    pub(crate) fn request_power_cycle(&self, request: PowerRequest) {
-        self.state().power_requests.push(request);
+    pub(crate) fn request_power_cycle(&self) -> oneshot::Receiver<()> {
+        let (sender, answer) = oneshot::channel();
+        self.state().power_requests.push(PowerRequest(sender));
+        answer
     }
 
     /// Returns the requests to switch this machine off since the last call, oldest first; see

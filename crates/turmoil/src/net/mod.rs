@@ -19,7 +19,6 @@
 //! use tokio::net::{TcpListener, TcpStream};
 //! ```
 
-pub(crate) mod routes;
 mod tcp;
 mod udp;
 
@@ -29,6 +28,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use tokio::runtime::Handle;
 use turmoil::ToSocketAddrs;
 
+use crate::routes;
 use crate::system::System;
 pub use tcp::{OwnedReadHalf, OwnedWriteHalf, TcpListener, TcpStream};
 pub use udp::UdpSocket;

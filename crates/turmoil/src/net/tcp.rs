@@ -13,8 +13,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 use turmoil::ToSocketAddrs;
 
-use super::routes::{self, Reach, Route};
 use super::{bindable, is_process_dead, resolve};
+use crate::routes::{self, Reach, Route};
 
 /// The payload of a full segment on Ethernet, in bytes. Only longer writes can be short.
 const SEGMENT_LEN: usize = 1460;

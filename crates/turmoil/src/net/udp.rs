@@ -7,7 +7,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use turmoil::ToSocketAddrs;
 
-use super::{bindable, is_process_dead, resolve, routes};
+use super::{bindable, is_process_dead, resolve};
+use crate::routes;
 
 /// A simulated UDP socket; see the [module](super).
 #[derive(Debug)]

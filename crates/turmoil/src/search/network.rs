@@ -13,7 +13,7 @@ use turmoil::{LinkIter, Sim};
 
 use super::fault::{Fault, HostList};
 use super::traffic::{digest, identify};
-use crate::net::routes::{self, Reach};
+use crate::routes::{self, Reach};
 use crate::timeline::{Packet, PacketKind};
 
 /// The first retransmission timeout besides the round trip, as on Linux.

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use ringwright_faults::Rng;
 
-use crate::power::PowerRequest;
 use crate::recorder::note;
-use crate::system::System;
+use crate::system::{PowerRequest, System};
 use crate::timeline::Event;
 
 /// How long a healthy switch takes, in milliseconds.

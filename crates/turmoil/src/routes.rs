@@ -1,6 +1,6 @@
 //! Which host answers for each floating address, and which connections go to such an address.
 //!
-//! turmoil gives each host one address, and a client has no [`System`](crate::system::System). So
+//! turmoil gives each host one address, and a client has no simulated machine. So
 //! the table belongs to the simulation's thread, and the sockets translate the addresses.
 
 use std::cell::RefCell;
@@ -14,9 +14,9 @@ use ringwright_faults::Rng;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     /// The floating address.
-    pub(super) address: IpAddr,
+    pub(crate) address: IpAddr,
     /// The own address of the host that has accepted the connection.
-    pub(super) holder: IpAddr,
+    pub(crate) holder: IpAddr,
 }
 
 /// Where the packets of a [`Route`] go.
@@ -75,7 +75,7 @@ pub(crate) fn reset(seed: u64) {
 }
 
 /// Returns the source of a new connection's choices.
-pub(super) fn new_rng() -> Rng {
+pub(crate) fn new_rng() -> Rng {
     TABLE.with_borrow_mut(|table| {
         table.seed = Rng::new(table.seed).bits();
         Rng::new(!table.seed)
@@ -106,12 +106,12 @@ pub(crate) fn release_all(host: IpAddr) {
 }
 
 /// Returns true if a node has declared this floating address.
-pub(super) fn is_floating(address: IpAddr) -> bool {
+pub(crate) fn is_floating(address: IpAddr) -> bool {
     TABLE.with_borrow(|table| table.holders.contains_key(&address))
 }
 
 /// Returns true if `host` has this floating address, even beside another host.
-pub(super) fn holds(host: IpAddr, address: IpAddr) -> bool {
+pub(crate) fn holds(host: IpAddr, address: IpAddr) -> bool {
     TABLE.with_borrow(|table| {
         let mut holders = table.holders.get(&address).into_iter().flatten();
         holders.any(|(holder, until)| *holder == host && now() < *until)
@@ -119,12 +119,12 @@ pub(super) fn holds(host: IpAddr, address: IpAddr) -> bool {
 }
 
 /// Returns the own address of the host that gets the packets for a floating address.
-pub(super) fn holder(address: IpAddr) -> Option<IpAddr> {
+pub(crate) fn holder(address: IpAddr) -> Option<IpAddr> {
     TABLE.with_borrow(|table| table.holder(address, now()))
 }
 
 /// Notes that `client` has opened a connection; `route` is `None` for a host's own address.
-pub(super) fn open(client: SocketAddr, route: Option<Route>) {
+pub(crate) fn open(client: SocketAddr, route: Option<Route>) {
     TABLE.with_borrow_mut(|table| match route {
         Some(_) => table.connections.insert(client, route),
         // The port may have had another connection before.
@@ -133,7 +133,7 @@ pub(super) fn open(client: SocketAddr, route: Option<Route>) {
 }
 
 /// Returns where the packets of a client's connection go now; `None` if it has been reset.
-pub(super) fn reach(client: SocketAddr) -> Option<Reach> {
+pub(crate) fn reach(client: SocketAddr) -> Option<Reach> {
     TABLE.with_borrow(|table| {
         let route = (*table.connections.get(&client)?)?;
         Some(table.reach(route, now()))
