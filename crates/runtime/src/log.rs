@@ -8,9 +8,11 @@ mod loss;
 mod resources;
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use ringwright_totem::Event;
 use ringwright_totem::group::PartialKind;
+use ringwright_totem::quorum::Notice;
 use ringwright_totem::ring::{self, Configuration};
 use tokio::time::Instant;
 use tracing::{Level, debug, error, info, warn};
@@ -23,6 +25,12 @@ use crate::repeats::{Repeats, Summary};
 const REPEATABLE_LINES: u32 = 1;
 /// The limit on log lines for events that follow a change in the cluster.
 const CHANGE_LINES: u32 = 20;
+
+/// How long a node that has just started may lack quorum without a warning. Its peers may be
+/// starting too.
+const FIRST_QUORUM_PATIENCE: Duration = Duration::from_secs(20);
+/// The time after a wait for the disk in which the ring notices that it has stood still.
+const NOTICE_TIME: Duration = Duration::from_millis(100);
 
 /// How an event is logged: its level, and the limit for similar events.
 struct Style {
@@ -56,6 +64,12 @@ pub(crate) struct Log {
     repeats: Repeats<(Level, String)>,
     /// Notices packet loss, for which the node reports no event.
     loss: LossMeter,
+    /// False until the node has had quorum, or has waited for it too long.
+    expects_quorum: bool,
+    /// Until then: since when the node lacks quorum, and the last line that says so.
+    first_wait: Option<(Instant, String)>,
+    /// When the node had stored its first ring sequence number.
+    first_stored_at: Option<Instant>,
 }
 
 impl Log {
@@ -67,8 +81,36 @@ impl Log {
         }
     }
 
+    /// Notes that the node has waited for its disk.
+    pub(crate) fn on_stored(&mut self) {
+        self.first_stored_at.get_or_insert_with(Instant::now);
+    }
+
     pub(crate) fn event(&mut self, event: &Event) {
-        if let Some(style) = style(event) {
+        if let Some(mut style) = style(event) {
+            match event {
+                Event::Quorum { quorate: true, .. } => {
+                    (self.expects_quorum, self.first_wait) = (true, None);
+                }
+                // Every node starts alone, so that alone is no reason for a warning.
+                Event::Quorum { .. } if !self.expects_quorum => {
+                    style.level = Level::INFO;
+                    let since = self.first_wait.take().map(|(since, _)| since);
+                    self.first_wait = Some((since.unwrap_or_else(Instant::now), event.to_string()));
+                }
+                Event::QuorumNotice(Notice::Waiting { .. }) if !self.expects_quorum => {
+                    style.level = Level::INFO;
+                }
+                // Every start waits for the disk, before any peer could miss this node.
+                Event::Ring(ring::Event::Paused)
+                    if self
+                        .first_stored_at
+                        .is_some_and(|at| at.elapsed() < NOTICE_TIME) =>
+                {
+                    style.level = Level::INFO;
+                }
+                _ => {}
+            }
             self.write(style, event.to_string());
         } else {
             debug!("{event}");
@@ -90,8 +132,13 @@ impl Log {
         }
     }
 
-    /// Logs the summaries that are due.
+    /// Logs the summaries that are due, and warns if the first quorum is overdue.
     pub(crate) fn summarize(&mut self) {
+        let is_overdue = |(since, _): &mut (Instant, _)| since.elapsed() >= FIRST_QUORUM_PATIENCE;
+        if let Some((_, line)) = self.first_wait.take_if(is_overdue) {
+            self.expects_quorum = true;
+            warn!("still waiting for the first quorum: {line}");
+        }
         self.repeats
             .due(Instant::now())
             .into_iter()

@@ -128,6 +128,7 @@ impl<T: Transport> Driver<T> {
                 (other, _) => waiting.extend(other),
             }
         }
+        self.log.on_stored();
         self.delayed.extend(waiting);
         Ok(())
     }

@@ -8,6 +8,7 @@ use std::mem::take;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::{
@@ -15,7 +16,9 @@ use ringwright_node::unstable::coordination::{
 };
 use ringwright_replica::cluster::Registry;
 use ringwright_replica::format::backup::Manifest;
-use ringwright_replica::{Backup, Condition, Failure, Output, Replica, Voters};
+use ringwright_replica::{
+    Backup, Condition, Failure, Output, Replica, UnavailabilityReason, Voters,
+};
 use ringwright_runtime::files::Lock;
 use ringwright_runtime::{host, observer, watch};
 use tokio::sync::{mpsc, oneshot};
@@ -32,6 +35,10 @@ use super::worker::Work;
 use crate::error::Ended;
 use crate::replication::error::{Waiting, list};
 use crate::replication::{ClusterError, ReadError};
+
+/// How long a replica may wait for its first start without a warning. The other voters may still be
+/// starting.
+const FIRST_START_PATIENCE: Duration = Duration::from_secs(20);
 
 /// A call that is waiting for the sans-IO node, which knows it only by its number.
 enum Call {
@@ -105,6 +112,10 @@ pub(crate) struct HostedReplica {
     last_call: u64,
     /// What the replica is waiting for. It is computed at most once in each turn of the event loop, when a call times out.
     waiting: Option<Waiting>,
+    /// True once the replica has been ready for commands.
+    has_served: bool,
+    /// Dropping this cancels the warning about a first start that takes too long.
+    delayed_warning: Option<oneshot::Sender<()>>,
     /// The message of the last command that failed.
     failure: String,
     /// True once the state has met a command that it can't decode.
@@ -145,6 +156,8 @@ impl HostedReplica {
             calls: VecMap::new(),
             last_call: 0,
             waiting: None,
+            has_served: false,
+            delayed_warning: None,
             failure: String::new(),
             has_unknown_command: false,
             voters: Voters::default(),
@@ -429,10 +442,39 @@ impl HostedReplica {
         self.waiting.get_or_insert_with(find).clone()
     }
 
+    /// Says why the replica takes no commands. Every first start has to wait for the other voters,
+    /// so that wait only becomes a warning if it lasts.
+    fn log_unavailability(&mut self, core: &Coordinator) {
+        use UnavailabilityReason::{FirstStart, NoMajority, NotCreated, NotFounded};
+        let waiting = self.waiting_reason(core);
+        let line = format!("{} takes no commands{waiting}", self.name);
+        self.delayed_warning = None;
+        let is_starting = match waiting.unavailability {
+            Some(FirstStart | NotFounded | NotCreated) => true,
+            Some(NoMajority) => !self.has_served,
+            _ => false,
+        };
+        if !is_starting {
+            return warn!("{line}");
+        }
+        info!("{line}");
+        let (sender, cancelled) = oneshot::channel();
+        self.delayed_warning = Some(sender);
+        host::spawn(async move {
+            if tokio::time::timeout(FIRST_START_PATIENCE, cancelled)
+                .await
+                .is_err()
+            {
+                warn!("{line}");
+            }
+        });
+    }
+
     /// Handles a report of the coordinator about this replica: a change of its availability, a timeout, or the end of a call.
     pub(crate) fn on_report(&mut self, report: Report, core: &Coordinator) {
         match report {
             Report::Serves(true) => {
+                (self.has_served, self.delayed_warning) = (true, None);
                 info!("{} is ready for commands", self.name);
                 self.tell_observer(observer::Event::ReplicaReady);
             }
@@ -447,10 +489,7 @@ impl HostedReplica {
                 "{} lets this node own leaderships and shards again",
                 self.name
             ),
-            Report::Unavailable => {
-                let waiting = self.waiting_reason(core);
-                warn!("{} takes no commands{waiting}", self.name);
-            }
+            Report::Unavailable => self.log_unavailability(core),
             Report::CommandExpired {
                 number,
                 is_withdrawn,
