@@ -186,3 +186,32 @@ fn faults_wait_for_work_aim_at_it_and_spare_only_nodes() {
         "{summary}"
     );
 }
+
+#[test]
+fn faults_hit_the_programs_reads_commands_and_guard_checks_without_any_mark() {
+    let aims = [
+        "after a read in simulations::search::faults",
+        "the command at sims/tests/search/faults.rs",
+        "after the guard's check at sims/tests/search/faults.rs",
+    ];
+    let search = Search::new(0..16).faults(&[K::Cut]);
+    aims.into_iter()
+        .fold(search, Search::must_reach)
+        .run(|trial| {
+            three(trial, async |me| {
+                let node = start(me).await?;
+                let counter = node.replica("counter", Counter::default()).await?;
+                let candidacy = node.campaign("leader").await?;
+                loop {
+                    let guard = candidacy.elected().await?;
+                    if counter.read(|counter| counter.0).await.is_ok() && guard.is_valid() {
+                        let _ = counter.apply(()).guard(&guard).await;
+                    }
+                    sleep(700 * MS).await;
+                }
+            })?;
+            let is_hit = |aim: &&str| trial.faults().iter().any(|it| it.to_string().contains(aim));
+            aims.into_iter().filter(is_hit).for_each(reached);
+            Ok(())
+        });
+}

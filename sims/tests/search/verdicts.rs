@@ -12,16 +12,10 @@ use ringwright_turmoil::{FaultKind as K, Search, SimHosts};
 use serde::{Deserialize, Serialize};
 use tokio::time::sleep;
 
-use super::{MS, idle, start, three};
+use super::{MS, assert_has, idle, start, three};
 
 fn without_faults() -> Search {
     Search::new(0..1).faults(&[])
-}
-
-#[track_caller]
-fn assert_has(text: &impl ToString, parts: &[&str]) {
-    let text = text.to_string();
-    assert!(parts.iter().all(|it| text.contains(it)), "{text}");
 }
 
 async fn panic_in_a_task() -> turmoil::Result {
@@ -91,6 +85,31 @@ fn the_short_timeline_has_the_events_that_the_error_names() {
         Err("order 17 was shipped twice".into())
     });
     assert_has(&failure.unwrap(), &["ships 17"]);
+}
+
+#[test]
+fn the_short_timeline_has_a_rare_warning_and_the_page_has_a_lane_for_each_host() {
+    let failure = without_faults().find(|trial| {
+        let mut sim = trial.builder().build();
+        trial.host(&mut sim, "web", async || {
+            tracing::warn!("the sender has ended");
+            for order in 0..50 {
+                tracing::info!("takes order {order}");
+                tracing::warn!("order {order} waits");
+            }
+            pending().await
+        });
+        sim.host("silent", || idle(0));
+        trial.run(&mut sim)?;
+        Err("nothing was sent".into())
+    });
+    let failure = failure.unwrap();
+    assert_has(
+        &failure,
+        &["the sender has ended", "order 49 waits", "takes order 49"],
+    );
+    let page = std::fs::read_to_string(failure.page.unwrap()).unwrap();
+    assert_has(&page, &["<div>web</div>", "<div>silent</div>", "id=zoom"]);
 }
 
 #[test]
@@ -292,6 +311,38 @@ fn shrinking_keeps_the_failure_and_its_replay_line_repeats_it_with_logs() {
             ),
         ],
     );
+}
+
+#[test]
+fn the_environment_asks_for_more_seeds_or_gives_a_time_budget() {
+    if child().is_none() {
+        let failure = Search::new(3..5).faults(&[]).find(|trial| {
+            trial.run(&mut trial.builder().build())?;
+            assert!(trial.seed() < 8);
+            Ok(())
+        });
+        return eprintln!("failing seed: {:?}", failure.map(|failure| failure.seed));
+    }
+    for (variables, expected) in [
+        (&[("RINGWRIGHT_SEEDS", "4")][..], "4 seeds passed"),
+        (&[("RINGWRIGHT_SEEDS", "20..22")], "failing seed: Some(20)"),
+        (&[("RINGWRIGHT_SECONDS", "3600")], "failing seed: Some(8)"),
+        (&[("RINGWRIGHT_SECONDS", "0")], "failing seed: None"),
+        (
+            &[("RINGWRIGHT_SECONDS", "3600"), ("RINGWRIGHT_SEEDS", "3")],
+            "3 seeds passed",
+        ),
+        (
+            &[("RINGWRIGHT_SEEDS", "many")],
+            "RINGWRIGHT_SEEDS=many: not a count",
+        ),
+    ] {
+        let output = child().unwrap().envs(variables.iter().copied()).output();
+        assert_has(
+            &String::from_utf8_lossy(&output.unwrap().stderr),
+            &[expected],
+        );
+    }
 }
 
 #[test]
