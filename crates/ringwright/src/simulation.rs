@@ -6,6 +6,8 @@ use ringwright_runtime::observer::{self, Event};
 
 /// Marks a point at which a fault would be interesting. A search begins some of its faults on this host while the task waits here.
 ///
+/// A replica's reads and commands, and a guard's `is_valid`, mark such points by themselves.
+///
 /// The point also counts as [`reached`]. Cancel safe.
 ///
 /// ```
