@@ -37,7 +37,7 @@ fn sim(c: &mut Criterion) {
     let virtual_seconds = case.until.since(Instant::ZERO).as_secs();
     group.throughput(Throughput::Elements(u64::from(NODES) * virtual_seconds));
     group.bench_function("step/cut with its timeline", |b| {
-        b.iter(|| case.run::<Step>().expect("it runs"));
+        b.iter(|| case.run::<Step>());
     });
     group.finish();
 }

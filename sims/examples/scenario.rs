@@ -11,7 +11,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let engine: Engine = arguments.next().unwrap_or("step".into()).parse()?;
     let scenario = scenario::find(&name).ok_or("no such scenario")?;
     let case = scenario.case(seed, &Options::new(implementation));
-    let run = ringwright_sims::run_on(engine, &case)?;
+    let run = ringwright_sims::run_on(engine, &case);
     println!("{}: {}\n", scenario.name, scenario.sentence);
     for fault in &run.timeline.faults {
         println!("{:>11}  {}", seconds(fault.at), fault.command);

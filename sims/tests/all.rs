@@ -1,5 +1,28 @@
 //! The root of the test binary `simulations`. All tests of simulated clusters are its modules, so that they are linked only once.
 
+#[macro_use(apply)]
+extern crate macro_rules_attribute;
+
+/// Makes two tests of a function: `NAME` drives the sans-IO nodes, and `NAME::on_turmoil` runs the
+/// production event loop. Sweeps and clusters of more than five nodes are too slow for turmoil.
+macro_rules! on_both_engines {
+    ($(#[$attribute:meta])* fn $name:ident() $body:block) => {
+        #[test]
+        $(#[$attribute])*
+        fn $name() $body
+
+        mod $name {
+            use ringwright_sims::{Step, Turmoil};
+
+            #[test]
+            $(#[$attribute])*
+            fn on_turmoil() {
+                Step::with_loops_throughout(Turmoil::event_loops, super::$name);
+            }
+        }
+    };
+}
+
 mod bad_input;
 mod checkers;
 mod coordination;

@@ -62,7 +62,7 @@ fn frames(ring_id: RingId) -> Vec<Frame> {
     ]
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn malformed_datagrams_are_counted_and_break_nothing() {
     let mut c = ring_of_three();
     let rings = c.rings(2).len();
@@ -95,7 +95,7 @@ fn malformed_datagrams_are_counted_and_break_nothing() {
     assert_eq!(c.rings(2).len(), rings);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn senders_outside_the_nodelist_are_dropped() {
     let mut c = ring_of_three();
     let rings = c.rings(2).len();
@@ -139,7 +139,7 @@ fn senders_outside_the_nodelist_are_dropped() {
     assert_eq!(c.rings(2).len(), rings);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn sequence_numbers_outside_the_window_are_dropped() {
     let mut c = ring_of_three();
     let (rings, ring_id) = (c.rings(2).len(), c.node(2).ring_id());
@@ -168,7 +168,7 @@ fn sequence_numbers_outside_the_window_are_dropped() {
     assert_eq!(c.rings(2).len(), rings);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_sequence_above_the_limit_is_ignored() {
     let mut c = ring_of_three();
     let mut join = Join {
@@ -187,7 +187,7 @@ fn a_ring_sequence_above_the_limit_is_ignored() {
 }
 
 /// Forged joins in the name of a node that is down raise the ring sequence, so the node is far behind when it returns.
-#[test]
+#[apply(on_both_engines!)]
 fn a_spoofed_node_can_rejoin() {
     for ring_seq in [1 << 62, RING_SEQ_MAX - 3] {
         let mut c = ring_of_three();
@@ -213,7 +213,7 @@ fn a_spoofed_node_can_rejoin() {
 
 /// Frames aren't authenticated, so a forged one may replace a member's message, even a barrier that the others then wait for.
 /// That breaks the ring, but doesn't affect the next one.
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_recovers_from_mutated_frames() {
     for seed in 0..60 {
         let mut c = ring_of_three();

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use ringwright_sims::check::{self, Violation};
 use ringwright_sims::script::Store;
-use ringwright_sims::{History, RecordKind, ScriptedCluster, Settings, Step, World};
+use ringwright_sims::{History, RecordKind, ScriptedCluster, Settings, World};
 
 /// Returns the history of a run with messages from all nodes and a crash, without violations.
 fn sound() -> (History, Settings) {
     let settings = Settings::new(3, 7);
-    let mut c = ScriptedCluster::<Step>::not_started(settings.clone());
+    let mut c = ScriptedCluster::not_started(settings.clone());
     c.start(1, Store::Lost).start(2, Store::Lost);
     c.until_ring_of(&[1, 2]);
     // The processes of nodes 1 and 2 are in their group for the whole lifetime of the ring of three.
@@ -46,12 +46,12 @@ fn property(damage: impl Fn(&mut History)) -> &'static str {
     verdict(damage).expect_err("damage is found").property
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_sound_history_passes() {
     assert_eq!(verdict(|_| {}), Ok(()));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_deliveries_swapped_at_one_node() {
     let swap = |history: &mut History| {
         let places = deliveries(history);
@@ -63,7 +63,7 @@ fn two_deliveries_swapped_at_one_node() {
     assert_eq!(property(swap), "agreed_order");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delivery_left_out_at_one_node() {
     let leave_out = |history: &mut History| {
         let place = deliveries(history)[2];
@@ -72,7 +72,7 @@ fn a_delivery_left_out_at_one_node() {
     assert_eq!(property(leave_out), "virtual_synchrony");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delivery_left_out_at_a_node_that_crashes() {
     let leave_out = |history: &mut History| {
         // The first message of a sender leaves no gap among that sender's messages.
@@ -92,7 +92,7 @@ fn a_delivery_left_out_at_a_node_that_crashes() {
     assert_eq!(property(leave_out), "prefix");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delivery_repeated_at_one_node() {
     let repeat = |history: &mut History| {
         let place = deliveries(history)[2];
@@ -102,7 +102,7 @@ fn a_delivery_repeated_at_one_node() {
     assert_eq!(property(repeat), "at_most_once");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delivery_moved_to_the_next_ring() {
     let put_off = |history: &mut History| {
         let place = deliveries(history)[5];

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, Step};
+use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::ring::{self, FailureDetection, GatherReason, PhaseName};
 use ringwright_totem::{Event, NodeId};
@@ -42,7 +42,7 @@ fn settings_with(keys: &TimingKeys, nodes: u32, seed: u64) -> Settings {
 
 fn started(settings: Settings) -> ScriptedCluster {
     let nodes = settings.nodes;
-    let mut c = ScriptedCluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::not_started(settings);
     for node in 1..=nodes {
         c.start(node, Store::Lost);
     }
@@ -60,7 +60,7 @@ fn gathered(reason: GatherReason) -> impl Fn(&Event) -> bool {
     move |event| *event == Event::Ring(ring::Event::Gather(reason))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn skipped_idle_time_delays_no_detection() {
     let after = |idle: Duration| {
         let mut c = started(settings(3, 5));
@@ -76,7 +76,7 @@ fn skipped_idle_time_delays_no_detection() {
     assert_eq!(minute, hour);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn no_time_is_skipped_with_a_duplicate_address() {
     let mut c = started(settings(3, 5));
     let twin = |on| ScriptCommand::Twin { of: NodeId(2), on };
@@ -87,7 +87,7 @@ fn no_time_is_skipped_with_a_duplicate_address() {
     c.apply(&twin(false)).until_one_ring();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_killed_process_is_detected_within_rotations() {
     for nodes in [3, 8, 16] {
         for dead in [1, 2, nodes] {
@@ -99,7 +99,7 @@ fn a_killed_process_is_detected_within_rotations() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cut_off_host_is_detected_ten_times_sooner() {
     for nodes in [3, 8, 16] {
         for gone in [1, nodes] {
@@ -116,7 +116,7 @@ fn a_cut_off_host_is_detected_ten_times_sooner() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_killed_process_is_detected_late_without_hints() {
     let mut settings = settings(3, 5);
     settings.timing = settings.timing.as_corosync();
@@ -126,7 +126,7 @@ fn a_killed_process_is_detected_late_without_hints() {
     assert!(c.until_ring_of(&[1, 3]) > (token + consensus).saturating_sub(token / 4));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn each_detection_key_can_be_disabled() {
     let of = |keys: TimingKeys| started(settings_with(&keys, 3, 5));
     let mut c = of(TimingKeys {
@@ -165,7 +165,7 @@ fn each_detection_key_can_be_disabled() {
     assert!(!c.emitted(2, gathered(GatherReason::Unplugged)));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_an_address_is_alone_at_once() {
     let mut c = started(settings(8, 3));
     c.apply(&ScriptCommand::Down(NodeId(3)));
@@ -202,7 +202,7 @@ fn changes_under_loss(nodes: u32, loss: u32, seed: u64, keys: &TimingKeys) -> us
     })
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_of_three_survives_10_percent_loss() {
     for seed in 0..5 {
         let changes = changes_under_loss(3, 100, seed, &keys());
@@ -217,7 +217,7 @@ fn a_ring_of_three_survives_10_percent_loss() {
 }
 
 /// Most rotations lose the token more than once, some five times.
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_of_eight_survives_20_percent_loss() {
     for seed in 0..5 {
         let changes = changes_under_loss(8, 200, seed, &keys());
@@ -246,7 +246,7 @@ fn changes_under_pauses(seed: u64, keys: &TimingKeys) -> usize {
     })
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_survives_pauses_of_half_a_token() {
     for seed in 0..5 {
         assert_eq!(changes_under_pauses(seed, &keys()), 0, "seed {seed}");
@@ -256,7 +256,7 @@ fn a_ring_survives_pauses_of_half_a_token() {
 }
 
 /// Includes a node that resumes just after it was declared failed, and finds the others' joins in its socket.
-#[test]
+#[apply(on_both_engines!)]
 fn a_false_alarm_increases_the_timeout() {
     for pause in (700..2400).step_by(100).map(Duration::from_millis) {
         let mut c = started(settings_with(&short_silence(), 8, 5));
@@ -273,7 +273,7 @@ fn a_false_alarm_increases_the_timeout() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_rejecting_packet_filter_causes_no_busy_loop() {
     let mut c = started(settings(3, 3));
     let filter = Link {
@@ -298,10 +298,10 @@ fn a_rejecting_packet_filter_causes_no_busy_loop() {
     c.until_settled();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_refusal_before_a_nodes_start_doesnt_exclude_it() {
     for late in [1, 5, 20, 60] {
-        let mut c = ScriptedCluster::<Step>::not_started(settings(3, 9));
+        let mut c = ScriptedCluster::not_started(settings(3, 9));
         c.start(1, Store::Lost).start(2, Store::Lost);
         c.pass(Duration::from_millis(late)).start(3, Store::Lost);
         c.until_one_ring();
@@ -321,7 +321,7 @@ const MIXED: &str = "totem {\n version: 2\n transport: udpu\n token: 1000\n fail
     node {\n ring0_addr: 10.0.0.4\n nodeid: 4\n}\n}\n";
 
 /// If the operator sets `failure_detection: fast` in a ring with corosync, the corosync node adopts the others' early verdict.
-#[test]
+#[apply(on_both_engines!)]
 fn a_corosync_member_follows_early_detection() {
     for corosync in 1..=4 {
         for dead in but(4, corosync) {
@@ -354,7 +354,7 @@ fn a_corosync_member_follows_early_detection() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_crash_while_forming_a_ring_is_detected_early() {
     for phase in [PhaseName::Commit, PhaseName::Recovery] {
         for dead in [1, 2, 3] {
@@ -380,7 +380,7 @@ fn is_served(c: &ScriptedCluster, nodes: u32) -> bool {
 
 /// corosync forms one ring after another while a path is broken. ringwright once did the same: the cluster never settled, and
 /// lost every address.
-#[test]
+#[apply(on_both_engines!)]
 fn a_broken_path_causes_only_short_outages() {
     let step = Duration::from_millis(10);
     for nodes in [3, 5] {
@@ -421,7 +421,7 @@ fn a_broken_path_causes_only_short_outages() {
 
 /// On a busy machine, the processes take turns waiting for the processor. Members that were late for two rings in a row were once ignored
 /// for a token and a consensus timeout, 22 s with 16 nodes.
-#[test]
+#[apply(on_both_engines!)]
 fn a_busy_machine_does_not_split_the_ring() {
     for (seed, dead) in [(4, 5), (6, 7), (16, 1), (46, 15), (57, 10)] {
         let mut c = started(settings(16, seed));

@@ -29,7 +29,7 @@ fn assert_none_excluded(c: &ScriptedCluster, nodes: u32) {
 }
 
 /// With sbd, the other members start this node's resources a fixed time after they have lost it.
-#[test]
+#[apply(on_both_engines!)]
 fn an_excluded_node_loses_its_quorum_at_once() {
     for totem in [FAST, PATIENT] {
         for (from, to, loser) in [(&[3][..], &[4][..], 4), (&[1], &[2, 3, 4, 5], 1)] {
@@ -41,7 +41,7 @@ fn an_excluded_node_loses_its_quorum_at_once() {
 }
 
 /// A decision by id alone would keep node 1, and exclude two nodes.
-#[test]
+#[apply(on_both_engines!)]
 fn the_node_with_most_broken_paths_gives_way() {
     for totem in [FAST, PATIENT] {
         let mut c = ring_of(5, totem);
@@ -51,7 +51,7 @@ fn the_node_with_most_broken_paths_gives_way() {
 }
 
 /// Node 5 was away, so it has a worse rank than node 2, whose exclusion it only repeats.
-#[test]
+#[apply(on_both_engines!)]
 fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
     for totem in [FAST, PATIENT] {
         let mut c = ring_of(5, totem);
@@ -62,7 +62,7 @@ fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
 }
 
 /// The ping reply of the distant host arrives in time, but the node that watches it is paused by then, and handles its timers first.
-#[test]
+#[apply(on_both_engines!)]
 fn a_pause_of_the_watcher_does_not_count_against_a_host() {
     for phase in (0..300).step_by(7) {
         let mut c = ring_of(5, FAST);
@@ -77,7 +77,7 @@ fn a_pause_of_the_watcher_does_not_count_against_a_host() {
 }
 
 /// The newcomer has the lowest id, so a decision by id alone would keep it and exclude a member.
-#[test]
+#[apply(on_both_engines!)]
 fn a_newcomer_gives_way_to_a_member() {
     let mut c = ring_of(5, FAST);
     c.crash(1).until_ring_of(&[2, 3, 4, 5]);
@@ -88,7 +88,7 @@ fn a_newcomer_gives_way_to_a_member() {
     assert_together(&c, 5, &[1], 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_member_with_more_broken_paths_goes() {
     for totem in [FAST, PATIENT] {
         let mut c = ring_of(7, totem);
@@ -98,7 +98,7 @@ fn the_member_with_more_broken_paths_goes() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_minority_that_misses_most_members_waits_longer() {
     let mut c = ring_of(5, FAST);
     for node in 3..=5 {
@@ -113,7 +113,7 @@ fn a_minority_that_misses_most_members_waits_longer() {
 }
 
 /// Node 3 believes that the paused node's host is dead, because a new packet filter drops its pings.
-#[test]
+#[apply(on_both_engines!)]
 fn an_exclusion_is_not_adopted_against_a_host_that_answers() {
     let mut c = ring_of(5, FAST);
     let filter = Link {
@@ -125,7 +125,7 @@ fn an_exclusion_is_not_adopted_against_a_host_that_answers() {
 }
 
 /// Node 2 waits for the processor just when node 3, which has heard nobody for a while, hears node 1 again.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
     for outage in (200..400).step_by(20) {
         let mut c = ring_of(3, FAST);
@@ -171,7 +171,7 @@ fn exclusion(c: &ScriptedCluster, by: u32, of: u32) -> Join {
 }
 
 /// The sender's earlier JOINs were lost, so this one is the first that node 1 sees.
-#[test]
+#[apply(on_both_engines!)]
 fn an_exclusion_without_warning_is_not_adopted() {
     let mut c = ring_of(3, FAST);
     let join = exclusion(&c, 3, 2).encode();
@@ -180,7 +180,7 @@ fn an_exclusion_without_warning_is_not_adopted() {
 }
 
 /// A faulty node 3 hears all nodes and is heard by all, but insists on excluding node 2.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_answers_but_never_agrees_is_given_up() {
     let mut c = ring_of(3, PATIENT);
     let join = exclusion(&c, 3, 2);
@@ -198,7 +198,7 @@ fn a_node_that_answers_but_never_agrees_is_given_up() {
 }
 
 /// Nothing authenticates a refusal, so it may come from a packet filter, or from anybody.
-#[test]
+#[apply(on_both_engines!)]
 fn false_refusals_change_the_ring_once_in_each_token_timeout() {
     let mut c = ring_of(3, FAST);
     let (rings, filter) = (
@@ -219,7 +219,7 @@ fn false_refusals_change_the_ring_once_in_each_token_timeout() {
 }
 
 /// Each node that starts changes the lists of some nodes, while other nodes have already passed on a commit token.
-#[test]
+#[apply(on_both_engines!)]
 fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     for gap in [3, 7, 11, 23] {
         let mut c: ScriptedCluster =
@@ -236,7 +236,7 @@ fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
 
 /// If the newcomer's JOIN were accepted at once, the members that have installed the ring and those that haven't would report each other as
 /// lost.
-#[test]
+#[apply(on_both_engines!)]
 fn a_newcomer_waits_until_all_members_have_installed_a_ring() {
     for node in 1..=4 {
         let mut c = ring_of(6, FAST);

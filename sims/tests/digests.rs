@@ -36,7 +36,7 @@ fn named_scenarios(jobs: &mut Vec<Job>) {
                 let subject = format!("{}/{implementation}", scenario.name);
                 let case = scenario.case(0, &Options::new(implementation));
                 jobs.push(Box::new(move || {
-                    let digest = ringwright_sims::run_on(engine, &case).unwrap().digest;
+                    let digest = ringwright_sims::run_on(engine, &case).digest;
                     row(&subject, engine, transport(&case.settings), 0, digest)
                 }));
             }

@@ -17,7 +17,7 @@ fn runs<T>(
     let scenario = scenario::find(name).expect("a scenario");
     let run = |seed| {
         let case = scenario.case(seed, &Options::new(implementation));
-        let run = case.run::<Step>().expect("it runs");
+        let run = case.run::<Step>();
         assert_eq!(
             run.unmet,
             Vec::<String>::new(),
@@ -251,7 +251,7 @@ fn long_a_late_duplicate_address_splits_half_of_the_rings() {
 fn merged_summaries_equal_the_whole() {
     let scenario = scenario::find("one-pair").expect("a scenario");
     let draw = |seed| scenario.case(seed, &Options::new(Implementation::Corosync2_4_3));
-    let run = |seeds| sweep::run::<Step>(seeds, draw).expect("it runs");
+    let run = |seeds| sweep::run::<Step>(seeds, draw);
     let mut parts = run(7..20);
     parts.merge(run(0..7));
     assert_eq!(parts, run(0..20));

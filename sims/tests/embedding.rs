@@ -3,6 +3,7 @@
 
 use std::env;
 use std::process::Command;
+use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright_sims::script::Store;
@@ -48,12 +49,13 @@ fn a_failure_prints_the_line_that_replays_it() {
 }
 
 #[test]
-#[should_panic(expected = "a task of node 1 panicked")]
+#[should_panic(expected = "a task on n1 panicked")]
 fn a_panic_of_the_application_fails_the_test() {
     let settings = Settings::new(1, 7);
-    let world = Turmoil::with_application(&settings, |_, _| async {
-        panic!("the application's mistake");
-    });
+    let world = Turmoil::with_application(
+        &settings,
+        Rc::new(|_, _| Box::pin(async { panic!("the application's mistake") })),
+    );
     let mut cluster = ScriptedCluster::over(world, settings);
     cluster.start(1, Store::Lost).pass(Duration::from_secs(1));
 }

@@ -62,7 +62,7 @@ pub(crate) fn assert_together(c: &ScriptedCluster, nodes: u32, lost: &[u32], see
 }
 
 /// The other members go on advertising relay routes to the lost hosts for many seconds.
-#[test]
+#[apply(on_both_engines!)]
 fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
         for gap in [100, 150, 200, 250] {
@@ -78,7 +78,7 @@ fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
 }
 
 /// The hosts that are lost later have already answered pings and JOINs, and may have agreed on the new ring. Node 1 is the representative.
-#[test]
+#[apply(on_both_engines!)]
 fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
         for gap in [100, 200, 250] {
@@ -95,7 +95,7 @@ fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
 
 /// The send-only member agrees with all others, and then never receives the commit token. The nodes before it in the ring are silent while
 /// they wait.
-#[test]
+#[apply(on_both_engines!)]
 fn a_send_only_member_gets_no_healthy_one_excluded() {
     for (send_only, seed) in [(3, 1), (7, 2), (15, 3)] {
         let mut c = uneven("", seed);
@@ -118,7 +118,7 @@ pub(crate) fn five_hosts_return(seed: u64) -> (Duration, Option<String>) {
 }
 
 /// The members exclude and readmit the returning hosts at very different times.
-#[test]
+#[apply(on_both_engines!)]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     for seed in 0..8 {
         let (took, split) = five_hosts_return(seed);
@@ -127,7 +127,7 @@ fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn hosts_that_return_to_a_small_ring_on_knet_are_soon_back() {
     let lost = [3, 4, 5];
     for seed in [3, 8, 13, 20] {
@@ -143,7 +143,7 @@ fn hosts_that_return_to_a_small_ring_on_knet_are_soon_back() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_host_that_is_cut_off_is_noticed_by_the_few_that_watch_it() {
     let mut c = idle(Settings::new(34, 1));
     let before = c.world().traffic();
@@ -154,7 +154,7 @@ fn a_host_that_is_cut_off_is_noticed_by_the_few_that_watch_it() {
 }
 
 /// If they repeated their JOINs to all, slow processors would never get to handle the commit token.
-#[test]
+#[apply(on_both_engines!)]
 fn nodes_that_only_wait_for_the_commit_token_seldom_repeat_their_joins_to_all() {
     let mut c = idle(Settings::new(34, 1));
     c.drop_next(2, Kind::Commit, 1000).crash(20);
@@ -166,14 +166,14 @@ fn nodes_that_only_wait_for_the_commit_token_seldom_repeat_their_joins_to_all() 
 }
 
 /// No node watches both hosts, and `consensus` is half a minute.
-#[test]
+#[apply(on_both_engines!)]
 fn two_distant_hosts_that_are_cut_off_are_noticed_by_their_silence() {
     let mut c = idle(Settings::new(34, 1));
     let took = c.isolate(&[5, 20]).until_ring_of(&without(34, &[5, 20]));
     assert!(took < Duration::from_secs(5), "{took:?}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_process_keeps_its_place_while_another_host_is_lost() {
     let mut c = idle(Settings::new(34, 1));
     let rings = c.rings(1).len();
@@ -183,7 +183,7 @@ fn a_paused_process_keeps_its_place_while_another_host_is_lost() {
 }
 
 /// The token takes the first two paths. JOINs take the others, when a member is lost at the same time.
-#[test]
+#[apply(on_both_engines!)]
 fn relays_replace_a_path_that_breaks_in_either_direction() {
     for (from, to) in [(4, 5), (18, 1), (5, 4), (9, 1), (1, 9), (3, 12)] {
         let mut c = idle(settings(&conf_for(18, &["10.0.0"], ""), &[], 1));
@@ -194,7 +194,7 @@ fn relays_replace_a_path_that_breaks_in_either_direction() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_second_network_replaces_the_first_when_a_member_is_lost_too() {
     let mut c = idle(settings(&conf_for(18, &["10.0.0", "10.0.1"], ""), &[], 1));
     let (rings, all) = (c.rings(1).len(), without(18, &[]));

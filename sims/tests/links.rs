@@ -41,9 +41,7 @@ fn run(conf: &str, implementation: Implementation, script: &str, until: u64) -> 
     let script = text::parse(&started).expect("a script");
     let until = Instant::ZERO + Duration::from_secs(until);
     let case = Case::new(Settings::from_setup(setup, 7), script, until);
-    let run = case
-        .run::<Step>()
-        .expect("the engine supports every script");
+    let run = case.run::<Step>();
     assert!(run.violation.is_none(), "{:?}", run.violation);
     run
 }
@@ -62,7 +60,7 @@ const TOGETHER: &str = "1:{1,2,3}Q 2:{1,2,3}Q 3:{1,2,3}Q";
 const ALONE: &str = "1:{1,2}Q 2:{1,2}Q 3:{3}-";
 const TWO: [&str; 2] = ["10.0.0", "10.0.1"];
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_knet_ring_forms_once_links_are_up() {
     for (implementation, second) in [(COROSYNC, 4), (RINGWRIGHT, 2)] {
         let run = run(&conf(&["10.0.0"], ""), implementation, "", second);
@@ -71,7 +69,7 @@ fn a_knet_ring_forms_once_links_are_up() {
 }
 
 /// The simulator skips idle time, but none in which a timer runs.
-#[test]
+#[apply(on_both_engines!)]
 fn a_healed_cluster_merges_however_long_its_timers_are() {
     let link = |key: &str| format!("  interface {{\n    linknumber: 0\n{key}  }}\n");
     for totem in [
@@ -92,7 +90,7 @@ fn a_healed_cluster_merges_however_long_its_timers_are() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_survives_the_loss_of_a_link() {
     for implementation in [COROSYNC, RINGWRIGHT] {
         let cut = "20s link 3 <> 1,2 cut only=0";
@@ -102,7 +100,7 @@ fn a_ring_survives_the_loss_of_a_link() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn links_in_one_network_fail_together() {
     for implementation in [COROSYNC, RINGWRIGHT] {
         let cut = "20s link 3 <> 1,2 cut only=0";
@@ -112,7 +110,7 @@ fn links_in_one_network_fail_together() {
 }
 
 /// The short last fragment of each retransmission arrives at once, and waits for the others.
-#[test]
+#[apply(on_both_engines!)]
 fn a_message_arrives_although_its_long_fragments_are_late() {
     for delay in ["1ms", "10ms"] {
         let mut script =
@@ -127,7 +125,7 @@ fn a_message_arrives_although_its_long_fragments_are_late() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_broken_path_makes_corosync_form_ring_after_ring() {
     let cut = "20s cut 1 <> 2";
     let real = run(&conf(&["10.0.0"], ""), COROSYNC, cut, 60);
@@ -136,7 +134,7 @@ fn a_broken_path_makes_corosync_form_ring_after_ring() {
     assert_eq!(rings(&ours, 3, 20), 0, "node 3 relays");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
     for pair in ["1 <> 2", "2 <> 3", "1 <> 3", "1 > 2", "2 > 1", "3 > 1"] {
         for millis in (8000..8800).step_by(70) {
@@ -151,7 +149,7 @@ fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
 const LATE: &str = "  detect_refused: no\n  detect_unplugged: no\n  detect_unreachable: 0\n  detect_silence: 0\n  \
                     detect_suspect_timeout: 0\n";
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_without_early_detection_survives_broken_paths_and_outages() {
     let outage = "8s cut 3 <> 1,2; 10800ms heal";
     for (links, fault) in [
@@ -169,7 +167,7 @@ fn a_ring_without_early_detection_survives_broken_paths_and_outages() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_new_process_ends_the_wait_for_the_old_one() {
     let script = "8s crash 3; 8100ms start 3";
     let run = run(&conf(&["10.0.0"], LATE), RINGWRIGHT, script, 9);
@@ -177,7 +175,7 @@ fn a_new_process_ends_the_wait_for_the_old_one() {
     assert_eq!(rings(&run, 1, 8), 2, "one without it, and one with it");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_dead_relay_is_replaced() {
     for (cut, dead) in [(8000, 11_000), (8070, 11_030), (8140, 8900)] {
         let script =
@@ -191,7 +189,7 @@ fn a_dead_relay_is_replaced() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_relay_changes_no_ring() {
     for pause in [9500, 11_030, 11_070] {
         let script = format!(
@@ -245,7 +243,7 @@ fn repair_paths(nodes: u32, corosync: u32, cut_off: &[u32], millis: u64) {
 }
 
 /// libknet drops messages until three of its own pings are answered.
-#[test]
+#[apply(on_both_engines!)]
 fn a_returning_path_to_corosync_does_not_stop_the_ring() {
     // After the shorter cuts, only corosync's end of the link is down, or neither end.
     for millis in [500, 2500, 3900, 20_000] {
@@ -255,14 +253,14 @@ fn a_returning_path_to_corosync_does_not_stop_the_ring() {
     repair_paths(5, 3, &[1, 2], 20_000);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_path_cut_in_one_direction_is_down() {
     let cut = "20s cut 1,2 > 3";
     let run = run(&conf(&["10.0.0"], ""), COROSYNC, cut, 40);
     assert_eq!(run.outcome.to_string(), ALONE);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_daemon_joins_once_its_address_is_up() {
     for away in ["0s flush 3", "0s down 3"] {
         let text = conf(&["10.0.0"], "");
@@ -273,7 +271,7 @@ fn a_daemon_joins_once_its_address_is_up() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_with_another_key_stays_alone() {
     let text = conf(&["10.0.0"], "  secauth: on\n");
     for implementation in [COROSYNC, RINGWRIGHT] {
@@ -287,7 +285,7 @@ fn a_node_with_another_key_stays_alone() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn oversized_packets_are_lost_until_the_path_is_measured() {
     let narrow = "link 3 <> 1,2 delay=2ms len=1200";
     let sent = "9s join 1:1 g; 40s send 1:1 g 1400";

@@ -24,7 +24,7 @@ const ADDRESS_CIB: &str = r#"<cib validate-with="pacemaker-3.7" admin_epoch="0" 
 <constraints/></configuration><status/></cib>"#;
 
 fn run(case: &Case) -> Run {
-    let run = case.run::<Turmoil>().unwrap();
+    let run = case.run::<Turmoil>();
     assert_eq!((&run.unmet[..], &run.violation), (&[][..], &None));
     run
 }

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{ScriptedCluster, Settings, Step, Turmoil, World};
+use ringwright_sims::{ScriptedCluster, Settings, World};
 use ringwright_totem::ring::{self, GatherReason, PhaseName};
 use ringwright_totem::wire::Kind;
 use ringwright_totem::{Event, Instant, NodeId};
@@ -29,7 +29,7 @@ fn ring_of_three() -> ScriptedCluster {
 fn ring_of_three_without_detection() -> ScriptedCluster {
     let mut settings = Settings::new(3, 7);
     settings.timing = settings.timing.as_corosync();
-    let mut c = ScriptedCluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::not_started(settings);
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -41,9 +41,9 @@ fn gathered(reason: GatherReason) -> impl Fn(&Event) -> bool {
     move |event| *event == Event::Ring(ring::Event::Gather(reason))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lone_node_forms_a_ring_at_once() {
-    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, 1));
+    let mut c = ScriptedCluster::not_started(Settings::new(3, 1));
     c.start(2, Store::Lost);
     assert!(c.until_ring_of(&[2]) < FORMING);
     assert_eq!(c.rings(2)[0].ring_id.to_string(), "2.5");
@@ -52,7 +52,7 @@ fn a_lone_node_forms_a_ring_at_once() {
 
 /// Each node has just declared the other failed when their joins cross. If both answered at once, they would form thousands of
 /// rings a second.
-#[test]
+#[apply(on_both_engines!)]
 fn nodes_that_declared_each_other_failed_merge() {
     let mut c = ScriptedCluster::new(2);
     c.until_one_ring();
@@ -71,9 +71,9 @@ fn nodes_that_declared_each_other_failed_merge() {
     assert!(c.rings(2).len() - before < 5, "{:?}", c.rings(2));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_late_node_joins_within_milliseconds() {
-    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, 1));
+    let mut c = ScriptedCluster::not_started(Settings::new(3, 1));
     c.start(1, Store::Lost).start(2, Store::Lost);
     c.until_ring_of(&[1, 2]);
     assert!(c.is_quorate(1) && c.is_quorate(2));
@@ -81,7 +81,7 @@ fn a_late_node_joins_within_milliseconds() {
     assert!(c.until_one_ring() < FORMING);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_undetected_crash_takes_token_and_consensus() {
     for dead in [1, 2, 3] {
         let mut c = ring_of_three_without_detection();
@@ -98,7 +98,7 @@ fn an_undetected_crash_takes_token_and_consensus() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_graceful_leave_takes_milliseconds() {
     for leaver in [1, 2, 3] {
         let mut c = ring_of_three();
@@ -110,7 +110,7 @@ fn a_graceful_leave_takes_milliseconds() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lost_goodbye_is_like_a_crash() {
     let mut c = ring_of_three_without_detection();
     c.pass(Duration::from_secs(5)).drop_next(1, Kind::Join, 1);
@@ -118,7 +118,7 @@ fn a_lost_goodbye_is_like_a_crash() {
     assert!(c.until_ring_of(&[1, 2]) > CONSENSUS);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_partition_heals_by_merge_detection() {
     let mut c = ring_of_three();
     c.cut(&[1], &[2, 3]);
@@ -134,7 +134,7 @@ fn a_partition_heals_by_merge_detection() {
     assert!([1, 2, 3].iter().all(|&node| c.is_quorate(node)));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_mute_node_is_excluded_and_rejoins() {
     let mut c = ring_of_three();
     c.cut_one_way(&[3], &[1, 2]);
@@ -144,7 +144,7 @@ fn a_mute_node_is_excluded_and_rejoins() {
     c.until_settled();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_send_only_node_is_excluded_and_rejoins() {
     let mut c = ring_of_three();
     c.cut_one_way(&[1, 2], &[3]);
@@ -153,7 +153,7 @@ fn a_send_only_node_is_excluded_and_rejoins() {
     c.until_settled();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lost_token_is_sent_again() {
     let mut c = ring_of_three();
     c.pass(Duration::from_secs(5)).drop_next(2, Kind::Token, 1);
@@ -165,7 +165,7 @@ fn a_lost_token_is_sent_again() {
     assert!(!c.emitted(1, gathered(GatherReason::TokenLost)));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_restarted_node_reuses_no_ring_id() {
     for store in [Store::Kept, Store::Lost] {
         let mut c = ring_of_three();
@@ -184,8 +184,9 @@ fn a_restarted_node_reuses_no_ring_id() {
 }
 
 /// Node 3 still has the ring of nodes 1 and 3 when the new node 1 forms its first ring.
-fn wiped_beside_a_paused_member<W: World>() {
-    let mut c = ScriptedCluster::<W>::not_started(Settings::new(3, 7));
+#[apply(on_both_engines!)]
+fn a_node_that_restarts_without_its_state_is_seen_to_leave() {
+    let mut c = ScriptedCluster::not_started(Settings::new(3, 7));
     c.start(1, Store::Lost).start(3, Store::Lost);
     c.until_ring_of(&[1, 3]);
     c.pass(Duration::from_secs(1)).multicast(1, 10);
@@ -197,15 +198,9 @@ fn wiped_beside_a_paused_member<W: World>() {
     assert!(last.joined.contains(&NodeId(1)), "{last:?}");
 }
 
-#[test]
-fn a_node_that_restarts_without_its_state_is_seen_to_leave() {
-    wiped_beside_a_paused_member::<Step>();
-    wiped_beside_a_paused_member::<Turmoil>();
-}
-
 /// Node 2 has missed the last rings that node 1 named, and is all that the new node 1 can learn
 /// from. The checker `ring_ids` judges the run.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_its_state_reuses_no_ring_id_beside_an_outdated_member() {
     // Only a node whose random start is below the cluster's sequence is at risk.
     let mut lower_starts = 0;
@@ -224,7 +219,7 @@ fn a_node_without_its_state_reuses_no_ring_id_beside_an_outdated_member() {
 }
 
 /// Fencing tokens only hold 32 bits of the ring sequence, so one node's skip must not set off more.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_its_state_advances_the_ring_sequence_by_one_skip() {
     let mut c = ScriptedCluster::new(7);
     c.crash(7).start(7, Store::Lost).until_one_ring();
@@ -241,7 +236,7 @@ fn a_node_without_its_state_advances_the_ring_sequence_by_one_skip() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_crash_while_storing_wastes_only_a_ring_id() {
     for durable in [true, false] {
         let mut c = ScriptedCluster::new(3);
@@ -252,7 +247,7 @@ fn a_crash_while_storing_wastes_only_a_ring_id() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_pause_beyond_the_token_timeout_ends_in_one_ring() {
     let mut c = ring_of_three();
     c.pause(2, TOKEN + CONSENSUS + Duration::from_secs(1));
@@ -265,7 +260,7 @@ fn a_pause_beyond_the_token_timeout_ends_in_one_ring() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_pause_below_the_token_timeout_breaks_nothing() {
     let mut c = ring_of_three();
     let rings = c.rings(1).len();
@@ -275,7 +270,7 @@ fn a_pause_below_the_token_timeout_breaks_nothing() {
     assert_eq!(c.rings(1).len(), rings);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_loaded_ring_survives_10_percent_loss() {
     let mut c = ring_of_three();
     let rings = c.rings(1).len();
@@ -293,10 +288,10 @@ fn a_loaded_ring_survives_10_percent_loss() {
     assert_eq!(c.delivered(1).len(), 100);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn merging_pairs_stop_answering_joins() {
     // Four nodes in two pairs, each of which has declared a node of the other pair failed before they meet.
-    let mut c = ScriptedCluster::<Step>::not_started(Settings::new(4, 3));
+    let mut c = ScriptedCluster::not_started(Settings::new(4, 3));
     for node in 1..=4 {
         c.start(node, Store::Lost);
     }
@@ -308,10 +303,10 @@ fn merging_pairs_stop_answering_joins() {
     assert!(gathered < 100, "{gathered} times");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_scenario_is_reproducible() {
     let digest = |seed| {
-        let mut c = ScriptedCluster::<Step>::not_started(Settings::new(3, seed));
+        let mut c = ScriptedCluster::not_started(Settings::new(3, seed));
         for node in 1..=3 {
             c.start(node, Store::Lost);
         }

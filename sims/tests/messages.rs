@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{MessageId, ScriptedCluster, Settings, Step, World};
+use ringwright_sims::{MessageId, ScriptedCluster, Settings, World};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::wire::Kind;
 use ringwright_totem::{Event, NodeId, PAYLOAD_MAX, ring};
@@ -15,7 +15,7 @@ fn ring_of(nodes: u32) -> ScriptedCluster {
     c
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_idle_ring_delivers_a_message_within_milliseconds() {
     let mut c = ring_of(3);
     let message = c.multicast(2, 1);
@@ -25,7 +25,7 @@ fn an_idle_ring_delivers_a_message_within_milliseconds() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn all_nodes_deliver_the_same_order() {
     let mut c = ring_of(3);
     let mut sent: Vec<MessageId> = Vec::new();
@@ -39,7 +39,7 @@ fn all_nodes_deliver_the_same_order() {
     assert_eq!(order, c.delivered(3));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_largest_message_is_delivered_whole() {
     let mut c = ring_of(3);
     let message = c.multicast(1, PAYLOAD_MAX);
@@ -48,7 +48,7 @@ fn the_largest_message_is_delivered_whole() {
     assert_eq!(c.delivered(3), [message]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_window_limits_a_burst() {
     let mut c = ring_of(3);
     for round in 0..900_u32 {
@@ -61,7 +61,7 @@ fn the_window_limits_a_burst() {
     assert!(stats.mcast_tx <= stats.orf_token_tx * 17, "{stats:?}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_member_that_missed_messages_asks_for_them() {
     let mut c = ring_of(3);
     c.drop_next(2, Kind::Mcast, 2);
@@ -76,7 +76,7 @@ fn a_member_that_missed_messages_asks_for_them() {
     )));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn recovery_delivers_a_dead_members_messages() {
     let mut c = ring_of(3);
     c.drop_next(2, Kind::Mcast, 2);
@@ -94,7 +94,7 @@ fn recovery_delivers_a_dead_members_messages() {
     assert_eq!(c.delivered(2), sent);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_large_message_survives_a_crash_of_another_node() {
     for crashed in [1, 2] {
         let mut c = ring_of(3);
@@ -109,7 +109,7 @@ fn a_large_message_survives_a_crash_of_another_node() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_large_message_survives_a_join() {
     let mut c = ring_of(3);
     c.leave(1);
@@ -122,7 +122,7 @@ fn a_large_message_survives_a_join() {
     assert_eq!(c.delivered(3), [message]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn messages_sent_without_a_ring_are_queued() {
     let mut c = ring_of(3);
     c.crash(1).pass(Duration::from_secs(5));
@@ -132,7 +132,7 @@ fn messages_sent_without_a_ring_are_queued() {
     assert_eq!(c.delivered(3), [message]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_leaving_node_sends_its_queue_first() {
     let mut c = ring_of(3);
     let sent: Vec<_> = (0..20).map(|_| c.multicast(1, 1000)).collect();
@@ -141,7 +141,7 @@ fn a_leaving_node_sends_its_queue_first() {
     assert_eq!(c.delivered(2), sent);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn another_member_resends_what_the_sender_has_no_path_for() {
     for (from, to) in [(1, 3), (2, 1), (3, 2)] {
         let mut c = ring_of(3);
@@ -154,7 +154,7 @@ fn another_member_resends_what_the_sender_has_no_path_for() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_loses_large_datagrams_leaves_the_ring() {
     // Fifty idle rotations instead of 2500, which take half an hour.
     let mut settings = Settings::new(3, 7);
@@ -163,7 +163,7 @@ fn a_node_that_loses_large_datagrams_leaves_the_ring() {
         ..TimingKeys::default()
     };
     settings.timing = Timing::resolve(&keys, 3).unwrap();
-    let mut c = ScriptedCluster::<Step>::not_started(settings);
+    let mut c = ScriptedCluster::not_started(settings);
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -185,7 +185,7 @@ fn a_node_that_loses_large_datagrams_leaves_the_ring() {
     c.until_settled();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn groups_follow_partitions_and_merges() {
     let mut c = ring_of(3);
     c.apply(&ScriptCommand::Join {

@@ -267,7 +267,7 @@ impl Case {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn no_fault_costs_a_patient_ring_more_than_corosync() {
     let seeds = crate::seeds::selected(55);
     let worse: Vec<_> = seeds
@@ -284,7 +284,7 @@ fn no_fault_costs_a_patient_ring_more_than_corosync() {
 
 /// A node that has been paused has a long answer timeout. It must not assume that the deaf node has waited as long before its report.
 /// corosync 3.1.7 keeps the deaf node for at least 3.3 s with this file.
-#[test]
+#[apply(on_both_engines!)]
 fn earlier_pauses_of_a_member_do_not_shorten_its_wait_for_a_deaf_node() {
     for (victim, paused) in [(1, 2), (2, 3), (3, 1)] {
         let case = Case {
@@ -338,7 +338,7 @@ fn assert_no_split(
 }
 
 /// libknet resumes using a link much later than ringwright does, so the returning node hears all members except corosync.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
     assert_no_split(4, totem, &[2], (FaultKind::Cut, 1), 900..1500);
@@ -346,7 +346,7 @@ fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
 }
 
 /// Without the wait, corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_whose_outage_ends_late_waits_for_its_links() {
     assert_no_split(
         3,
@@ -365,7 +365,7 @@ fn a_node_whose_outage_ends_late_waits_for_its_links() {
 }
 
 /// The late corosync excludes a healthy member that it doesn't hear yet, and must be the one to go.
-#[test]
+#[apply(on_both_engines!)]
 fn a_corosync_that_answers_late_gives_way() {
     assert_no_split(
         5,
@@ -384,7 +384,7 @@ fn a_corosync_that_answers_late_gives_way() {
 }
 
 /// The slow node's JOIN reaches some members just after they have installed a ring, and the others just before.
-#[test]
+#[apply(on_both_engines!)]
 fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     assert_no_split(
         8,
@@ -396,7 +396,7 @@ fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
 }
 
 /// The corosync node that can't receive has missed the commit token. It receives again just before it gives up on the other corosync node.
-#[test]
+#[apply(on_both_engines!)]
 fn a_corosync_that_has_passed_on_the_commit_token_is_not_taken_for_dead() {
     assert_no_split(
         3,
@@ -412,7 +412,7 @@ fn modes(c: &ScriptedCluster, nodes: &[u32]) -> Vec<Mode> {
     nodes.iter().map(mode).collect()
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_ring_is_patient_while_a_member_runs_corosync() {
     let mut c = idle(settings(&conf(4, "transport: udpu"), &[3], 1));
     let patient = Mode::Patient(NodeId(3), Cause::Corosync);
@@ -433,7 +433,7 @@ fn the_ring_is_patient_while_a_member_runs_corosync() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_subscriber_on_one_member_makes_all_patient_until_it_has_gone() {
     let mut c = idle(settings(&conf(3, "transport: knet"), &[], 1));
     let rings = c.rings(1).len();
@@ -452,7 +452,7 @@ fn a_subscriber_on_one_member_makes_all_patient_until_it_has_gone() {
     assert!(c.crash(3).until_ring_of(&[1, 2]) < Duration::from_millis(350));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_patient_ring_believes_a_members_own_word_at_once() {
     let at_once = Duration::from_millis(500);
     for transport in ["udpu", "knet"] {

@@ -1,13 +1,15 @@
 //! The production loop on simulated hosts.
 
+use std::rc::Rc;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ringwright_node::unstable::manager::Change;
+use ringwright_runtime::BoxFuture;
 use ringwright_sims::run::{self, run_until};
 use ringwright_sims::schedule::Schedule;
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{Digest, ScriptedCluster, Settings, Turmoil, World, check};
+use ringwright_sims::{Digest, ScriptedCluster, Settings, Step, Turmoil, World, check};
 use ringwright_totem::{Instant, NodeId};
 use tokio::time::{sleep, timeout};
 
@@ -129,8 +131,19 @@ fn random_schedules_hold_and_are_reproducible() {
 fn with_application<A: Future<Output = ()> + Send + 'static>(
     settings: Settings,
     application: impl Fn(NodeId, ringwright::replication::ReplicatedNode) -> A + Send + Sync + 'static,
-) -> ScriptedCluster<Turmoil> {
-    let mut c = ScriptedCluster::over(Turmoil::with_application(&settings, application), settings);
+) -> ScriptedCluster {
+    let application = Arc::new(application);
+    let start = move |me, runtime| -> BoxFuture<'static, ()> {
+        let application = application.clone();
+        Box::pin(async move {
+            let node = ringwright::unstable::adopt_with_replication(runtime).await;
+            application(me, node.expect("the node runs")).await;
+        })
+    };
+    let mut c = ScriptedCluster::over(
+        Turmoil::with_application(&settings, Rc::new(start)),
+        settings,
+    );
     for node in 1..=3 {
         c.start(node, Store::Lost);
     }
@@ -157,7 +170,7 @@ fn an_address_moves_between_modelled_kernels() {
                 .unwrap();
         }
     });
-    let is_on = |node| move |c: &Turmoil| c.holders("ip") == [node];
+    let is_on = |node| move |c: &Step| c.holders("ip") == [node];
     c.until("placed", is_on(1));
     c.pass(Duration::from_secs(1))
         .freeze(1)
@@ -167,7 +180,7 @@ fn an_address_moves_between_modelled_kernels() {
     let [holder] = c.world().holders("ip")[..] else {
         panic!("one holder");
     };
-    let has_moved = |c: &Turmoil| matches!(c.holders("ip")[..], [it] if it != holder);
+    let has_moved = |c: &Step| matches!(c.holders("ip")[..], [it] if it != holder);
     c.isolate(&[holder]).until("moved", has_moved);
 }
 

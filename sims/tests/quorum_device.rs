@@ -51,7 +51,7 @@ fn quorate(c: &ScriptedCluster, nodes: u32) -> Vec<u32> {
 /// The algorithm, the sides of the cut, and the nodes with quorum.
 type Cut = (&'static str, &'static [&'static [u32]], &'static [u32]);
 
-#[test]
+#[apply(on_both_engines!)]
 fn one_side_of_a_cut_gets_the_vote() {
     let cuts: [Cut; 11] = [
         ("ffsplit", &[&[1, 2], &[3, 4]], &[1, 2]),
@@ -81,7 +81,7 @@ fn one_side_of_a_cut_gets_the_vote() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn only_lms_keeps_the_last_node_quorate() {
     for (algorithm, left) in [("ffsplit", 2), ("lms", 1)] {
         let mut c = start(4, algorithm);
@@ -115,7 +115,7 @@ fn seconds_with(c: &mut ScriptedCluster, nodes: &[u32]) -> f64 {
     f64::from(u32::try_from(looks.count()).unwrap()) / 20.0
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_silent_link_leaves_both_sides_quorate_for_half_a_heartbeat() {
     for (device, expected) in [("", 4.0), (SHORT, 0.8), ("timeout: 500\n", 0.5)] {
         let mut c = split("ffsplit", device);
@@ -128,7 +128,7 @@ fn a_silent_link_leaves_both_sides_quorate_for_half_a_heartbeat() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_vote_of_a_killed_device_counts_until_its_timeout() {
     for (device, timeout) in [("", 10.0), (SHORT, 2.0)] {
         let mut c = split("ffsplit", device);
@@ -139,7 +139,7 @@ fn the_vote_of_a_killed_device_counts_until_its_timeout() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_resumed_device_casts_its_old_vote_for_a_heartbeat() {
     let mut c = split("ffsplit", SHORT);
     c.qdevice(1, QdeviceChange::Pause)
@@ -149,7 +149,7 @@ fn a_resumed_device_casts_its_old_vote_for_a_heartbeat() {
     assert!((1.5..1.7).contains(&both), "{both}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_restarted_server_votes_for_the_first_client() {
     let mut c = split("ffsplit", "");
     let none = seconds_with(c.qnetd(false).qnetd(true), &[]);
@@ -163,7 +163,7 @@ fn a_restarted_server_votes_for_the_first_client() {
     assert!(seconds_with(c.qnetd(false).qnetd(true), &[1, 2]) >= 30.0);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_survivor_and_a_rebooted_node_wait_until_the_server_drops_the_silent_client() {
     // The last heartbeat was soon after 8.2 s, and the server drops node 1 12 s later. The ring of
     // node 2 has formed by then.
@@ -181,7 +181,7 @@ fn a_survivor_and_a_rebooted_node_wait_until_the_server_drops_the_silent_client(
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_tie_breaker_chooses_among_equal_sides() {
     for algorithm in ["ffsplit", "lms"] {
         for net in ["tie_breaker: highest\n", "tie_breaker: 2\n"] {
@@ -192,7 +192,7 @@ fn the_tie_breaker_chooses_among_equal_sides() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn lms_does_not_move_the_vote_of_a_lost_client() {
     let mut c = split("lms", "");
     c.qdevice(1, QdeviceChange::Cut).pass(60 * SECOND);
@@ -203,7 +203,7 @@ fn lms_does_not_move_the_vote_of_a_lost_client() {
 }
 
 /// Source: `findings/qnetd-lms-two-quorate-sides.sh`.
-#[test]
+#[apply(on_both_engines!)]
 fn lms_leaves_two_sides_quorate_for_good() {
     let mut three = start(3, "lms");
     three.isolate(&[1]).isolate(&[2]).pass(20 * SECOND);
@@ -216,7 +216,7 @@ fn lms_leaves_two_sides_quorate_for_good() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_checker_allows_two_sides_no_longer_than_the_timeout_explains() {
     let slow = "timeout: 60000\n";
     for change in [QdeviceChange::Kill, QdeviceChange::Cut] {
@@ -235,7 +235,7 @@ fn the_checker_allows_two_sides_no_longer_than_the_timeout_explains() {
 }
 
 /// corosync 3.1.7 fails here: node 2 is quorate again until its device's next poll.
-#[test]
+#[apply(on_both_engines!)]
 fn a_vote_cast_in_a_broken_ring_does_not_count_in_the_next() {
     for algorithm in ["ffsplit", "lms"] {
         let mut c = start(2, algorithm);
@@ -247,7 +247,7 @@ fn a_vote_cast_in_a_broken_ring_does_not_count_in_the_next() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cut_while_the_devices_start_leaves_one_side_quorate() {
     for (nodes, algorithm) in [(2, "ffsplit"), (3, "lms")] {
         for millis in 195..210 {
@@ -267,7 +267,7 @@ fn a_cut_while_the_devices_start_leaves_one_side_quorate() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn random_faults_of_ffsplit_keep_two_sides_within_the_bounds() {
     for seed in 0..60 {
         let mut rng = Rng::new(seed);

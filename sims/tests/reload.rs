@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_sims::script::{ScriptCommand, Store};
-use ringwright_sims::turmoil::Turmoil;
-use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, Step, World};
+use ringwright_sims::{Implementation, ScriptedCluster, Settings, Setup, World};
 use ringwright_totem::{Event, NodeId, ring};
 
 /// Longer than any ring takes to form.
@@ -24,7 +23,7 @@ fn conf(nodes: u32, totem: &str) -> String {
 }
 
 /// Creates machines 1 to 4; only the first three run, with files that list these three.
-fn three_of_four<W: World>(implementations: [Implementation; 4]) -> ScriptedCluster<W> {
+fn three_of_four(implementations: [Implementation; 4]) -> ScriptedCluster {
     let mut setup = Setup::from_conf(&conf(4, ""), OURS, &BTreeMap::new()).unwrap();
     for (machine, implementation) in setup.machines.values_mut().zip(implementations) {
         machine.implementation = implementation;
@@ -49,7 +48,7 @@ fn three_of_four<W: World>(implementations: [Implementation; 4]) -> ScriptedClus
 }
 
 /// Replaces the file of all machines, and reloads it from one node.
-fn reload<W: World>(c: &mut ScriptedCluster<W>, file: &str, by: u32) {
+fn reload(c: &mut ScriptedCluster, file: &str, by: u32) {
     for node in (1..=4).map(NodeId) {
         let name = file.into();
         c.apply(&ScriptCommand::File { node, name });
@@ -57,12 +56,12 @@ fn reload<W: World>(c: &mut ScriptedCluster<W>, file: &str, by: u32) {
     c.apply(&ScriptCommand::Reload(NodeId(by)));
 }
 
-fn rings<W: World>(c: &ScriptedCluster<W>) -> [usize; 3] {
+fn rings(c: &ScriptedCluster) -> [usize; 3] {
     [1, 2, 3].map(|node| c.rings(node).len())
 }
 
-fn add_and_remove<W: World>(implementations: [Implementation; 4]) {
-    let mut c = three_of_four::<W>(implementations);
+fn add_and_remove(implementations: [Implementation; 4]) {
+    let mut c = three_of_four(implementations);
     let before = rings(&c);
     reload(&mut c, "four", 1);
     c.pass(Duration::from_secs(1));
@@ -103,7 +102,7 @@ fn add_and_remove<W: World>(implementations: [Implementation; 4]) {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_reload_changes_the_ring_at_most_once() {
     for implementations in [
         [CORO, CORO, OURS, CORO],
@@ -111,15 +110,14 @@ fn a_reload_changes_the_ring_at_most_once() {
         [OURS; 4],
         [CORO; 4],
     ] {
-        add_and_remove::<Step>(implementations);
+        add_and_remove(implementations);
     }
-    add_and_remove::<Turmoil>([OURS; 4]);
 }
 
 /// Only one file was changed. The others can't receive from the new node, so the ring has to continue without it.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_in_only_one_file_breaks_no_ring() {
-    let mut c = three_of_four::<Step>([OURS; 4]);
+    let mut c = three_of_four([OURS; 4]);
     let name = "four".to_owned();
     let node = NodeId(1);
     c.apply(&ScriptCommand::File { node, name });
@@ -136,7 +134,7 @@ fn a_node_in_only_one_file_breaks_no_ring() {
 }
 
 /// Node 4 was removed from two of four files, but still runs. All start at once.
-#[test]
+#[apply(on_both_engines!)]
 fn a_removed_node_stays_outside_the_ring() {
     for (mode, seconds) in [("fast", 1), ("patient", 10)] {
         let conf = |nodes| conf(nodes, &format!("failure_detection: {mode}\n"));
@@ -144,7 +142,7 @@ fn a_removed_node_stays_outside_the_ring() {
         for node in [1, 2] {
             setup = setup.with_conf(NodeId(node), &conf(3));
         }
-        let mut c = ScriptedCluster::<Step>::not_started(Settings::from_setup(setup, 7));
+        let mut c = ScriptedCluster::not_started(Settings::from_setup(setup, 7));
         for node in 1..=4 {
             c.start(node, Store::Lost);
         }
@@ -157,9 +155,9 @@ fn a_removed_node_stays_outside_the_ring() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn joins_and_leaves_under_load_lose_no_message() {
-    let mut c = three_of_four::<Step>([CORO, OURS, OURS, OURS]);
+    let mut c = three_of_four([CORO, OURS, OURS, OURS]);
     let mut sent = Vec::new();
     let load = |c: &mut ScriptedCluster, sent: &mut Vec<_>| {
         for round in 0..20 {
@@ -192,9 +190,9 @@ fn joins_and_leaves_under_load_lose_no_message() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_reload_is_applied_completely_or_not_at_all() {
-    let mut c = three_of_four::<Step>([OURS; 4]);
+    let mut c = three_of_four([OURS; 4]);
     for file in ["quick", "fixed"] {
         reload(&mut c, file, 1);
         c.pass(Duration::from_secs(1));

@@ -33,8 +33,7 @@ fn run_all(engine: Engine, seeds: u64, implementations: usize, two_node: &[bool]
                     two_node,
                 };
                 for seed in 0..seeds {
-                    let run =
-                        ringwright_sims::run_on(engine, &scenario.case(seed, &options)).unwrap();
+                    let run = ringwright_sims::run_on(engine, &scenario.case(seed, &options));
                     all.extend(unmet(scenario, &options, seed, run));
                 }
             }
@@ -73,8 +72,7 @@ fn run_twice<'a>(
                     let run = ringwright_sims::run_on(
                         engine,
                         &scenario.case(seed, &Options::new(implementation)),
-                    )
-                    .unwrap();
+                    );
                     (run.digest, run.timeline)
                 };
                 assert!(

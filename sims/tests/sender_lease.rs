@@ -38,7 +38,7 @@ fn hops(c: &mut ScriptedCluster, from: u32) -> u128 {
     c.now().since(sent).as_millis() / HOP.as_millis()
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_first_message_takes_three_hops_and_each_further_one_a_single_hop() {
     let mut c = distant(Settings::new(5, 1));
     for from in [4, 4, 1, 3, 2] {
@@ -51,7 +51,7 @@ fn a_first_message_takes_three_hops_and_each_further_one_a_single_hop() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn one_member_that_does_not_agree_disables_the_sender_lease() {
     let with_corosync = settings(&conf(5, "transport: udpu"), &[3], 1);
     let with_key = settings(
@@ -66,7 +66,7 @@ fn one_member_that_does_not_agree_disables_the_sender_lease() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_token_makes_up_for_a_lost_request_or_handover() {
     for (to, count) in [(2, 1), (3, 1), (1, 2), (3, 9)] {
         let mut c = distant(Settings::new(3, 1));
@@ -76,7 +76,7 @@ fn the_token_makes_up_for_a_lost_request_or_handover() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lost_last_message_is_resent_without_waiting_for_the_idle_token() {
     let mut c = ScriptedCluster::new(3);
     c.until_one_ring();
@@ -90,7 +90,7 @@ fn a_lost_last_message_is_resent_without_waiting_for_the_idle_token() {
 }
 
 /// Clients take the delivery of their own message as a sign that the other members have it.
-#[test]
+#[apply(on_both_engines!)]
 fn a_holder_that_is_cut_off_delivers_nothing_in_the_old_ring() {
     for holder in [1, 2] {
         let mut c = distant(Settings::new(3, 1));
@@ -103,7 +103,7 @@ fn a_holder_that_is_cut_off_delivers_nothing_in_the_old_ring() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_floods_leaves_the_others_their_share() {
     let mut c = distant(Settings::new(3, 1));
     for _ in 0..2000 {
@@ -114,7 +114,7 @@ fn a_node_that_floods_leaves_the_others_their_share() {
     assert!(c.delivered(1).len() < 2000, "the flood goes on");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_idle_token_rests_after_few_rotations() {
     let mut c = ScriptedCluster::new(8);
     c.until_one_ring();
@@ -127,7 +127,7 @@ fn an_idle_token_rests_after_few_rotations() {
 }
 
 /// Senders take turns and interrupt each other, while datagrams are lost, repeated and late. `RINGWRIGHT_SCHEDULES` sets how often.
-#[test]
+#[apply(on_both_engines!)]
 fn senders_in_any_rhythm_get_one_order() {
     for seed in crate::seeds::selected(30) {
         let mut rng = Rng::new(seed);

@@ -15,7 +15,7 @@ const FAST: &str = "transport: udpu";
 const PATIENT: &str = "transport: udpu\ntoken: 1000";
 
 /// Node 1 is the representative.
-#[test]
+#[apply(on_both_engines!)]
 fn a_send_only_member_costs_no_consensus_timeout() {
     for (nodes, send_only) in [(8, &[4][..]), (8, &[1]), (8, &[2, 5, 8]), (20, &[9])] {
         let mut c = idle(settings(&conf(nodes, FAST), &[], 1));
@@ -30,7 +30,7 @@ fn a_send_only_member_costs_no_consensus_timeout() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lone_send_only_node_does_not_disturb_the_ring_and_is_reported() {
     for (totem, corosync) in [(FAST, &[][..]), (PATIENT, &[]), (PATIENT, &[2])] {
         let mut c = idle(settings(&conf(3, totem), corosync, 1));
@@ -45,7 +45,7 @@ fn a_lone_send_only_node_does_not_disturb_the_ring_and_is_reported() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn lone_nodes_that_have_long_heard_nothing_find_each_other() {
     for corosync in [&[][..], &[2]] {
         let mut c = idle(settings(&conf(2, PATIENT), corosync, 1));
@@ -54,7 +54,7 @@ fn lone_nodes_that_have_long_heard_nothing_find_each_other() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_member_that_misses_two_others_goes_itself() {
     for (totem, corosync) in [(FAST, &[][..]), (PATIENT, &[]), (PATIENT, &[4])] {
         for missed in [[2, 3], [3, 6], [1, 3]] {
@@ -67,7 +67,7 @@ fn a_member_that_misses_two_others_goes_itself() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_member_that_restarts_and_misses_another_goes_itself() {
     for totem in [FAST, PATIENT] {
         let mut c = idle(settings(&conf(5, totem), &[], 1));
@@ -145,7 +145,7 @@ fn downlink_fails(seed: u64) -> Option<String> {
     ))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn members_that_hear_only_each_other_exclude_nobody() {
     let splits: Vec<_> = crate::seeds::selected(8)
         .filter_map(downlink_fails)
@@ -153,7 +153,7 @@ fn members_that_hear_only_each_other_exclude_nobody() {
     assert!(splits.is_empty(), "healthy_stay:\n{}", splits.join("\n"));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_late_message_is_not_resent_at_every_visit() {
     let mut c = idle(settings(&conf(5, FAST), &[], 1));
     let late = Link {
@@ -172,7 +172,7 @@ fn a_late_message_is_not_resent_at_every_visit() {
 }
 
 /// Hardly any copy of the long message arrives with all of its fragments.
-#[test]
+#[apply(on_both_engines!)]
 fn a_long_message_over_lossy_paths_does_not_hold_up_the_ring() {
     for (from, to) in [
         (&[3][..], &[1, 2][..]),
@@ -191,7 +191,7 @@ fn a_long_message_over_lossy_paths_does_not_hold_up_the_ring() {
 }
 
 /// Flow control by packets alone would put several seconds of messages in front of the token.
-#[test]
+#[apply(on_both_engines!)]
 fn a_backlog_on_narrow_links_costs_no_ring() {
     let short = "token: 1000\ntoken_coefficient: 50";
     for (nodes, totem, senders, each) in [
@@ -216,7 +216,7 @@ fn a_backlog_on_narrow_links_costs_no_ring() {
 }
 
 /// The queue holds 25 KB. If it only shrinks to that size after some traffic, long packets are already in flight.
-#[test]
+#[apply(on_both_engines!)]
 fn long_messages_pass_a_short_queue() {
     for (nodes, shared, corosync, bursts_before) in [
         (3, Some(End::Sender), &[][..], 0),
@@ -254,7 +254,7 @@ fn long_messages_pass_a_short_queue() {
 
 /// A cut is written as two digits: `12` means that node 2 doesn't receive from node 1. Each case leaves a majority whose nodes all hear
 /// each other.
-#[test]
+#[apply(on_both_engines!)]
 fn small_rings_give_way_to_a_majority_that_is_connected() {
     for (nodes, totem, gap, cuts) in [
         (5, PATIENT, 200, &[52, 15, 45, 54, 14, 34, 35][..]),
@@ -292,7 +292,7 @@ pub(crate) fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> us
 
 /// The excluded node isn't heard by a member, doesn't hear a member, or both. In the last case, two excluded nodes keep changing their
 /// lists.
-#[test]
+#[apply(on_both_engines!)]
 fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
     for (nodes, cuts, most) in [
         (3, &[23, 32][..], 0),
@@ -313,7 +313,7 @@ fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
 }
 
 /// If the token carried all its retransmission requests, it would be long enough to be delayed like the messages.
-#[test]
+#[apply(on_both_engines!)]
 fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
     for (totem, late_len, victim) in [
         (PATIENT, 400, 1),
@@ -370,7 +370,7 @@ fn keeps_members_behind_queue(
 }
 
 /// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
-#[test]
+#[apply(on_both_engines!)]
 fn a_fast_ring_keeps_its_members_during_slow_reassembly() {
     for (nodes, shared, queue, bursts_before, phase) in [
         (8, End::Sender, 400, 0, 0),
@@ -408,7 +408,7 @@ fn long_few_queues_cost_a_fast_ring_a_member() {
 }
 
 /// The victim remembers a long rotation, and so expects the token later than the node that has restarted since.
-#[test]
+#[apply(on_both_engines!)]
 fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() {
     let mut lost = Vec::new();
     for (nodes, totem, victim, watcher, delay) in [
@@ -436,7 +436,7 @@ fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() 
 }
 
 /// Under steady load every rotation carries messages, so no rotation shows the new latency by itself.
-#[test]
+#[apply(on_both_engines!)]
 fn a_busy_ring_keeps_up_when_the_distance_grows() {
     for (nodes, totem, delay) in [
         (3, "", 60),
@@ -463,7 +463,7 @@ fn a_busy_ring_keeps_up_when_the_distance_grows() {
 }
 
 /// 150 KB a second need packets of several datagrams at these distances.
-#[test]
+#[apply(on_both_engines!)]
 fn a_far_member_that_loses_a_few_datagrams_does_not_throttle_the_ring() {
     for (nodes, delay, loss, senders) in [
         (3, 100, 10, 1),

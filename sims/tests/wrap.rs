@@ -16,7 +16,7 @@ use ringwright_totem::wire::{Frame, Header, Join};
 use ringwright_totem::{Event, NodeId};
 
 /// Shows that an origin really takes each counter in the token through 0.
-#[test]
+#[apply(on_both_engines!)]
 fn the_counters_in_the_token_wrap() {
     let mut settings = Settings::new(2, 7);
     settings.timing = settings.timing.with_seq_origin(u32::MAX - 60);
@@ -57,7 +57,7 @@ fn the_counters_in_the_token_wrap() {
 
 /// Every ring of a random schedule passes 2³² or 2³¹, some of them in recovery. Apart from the
 /// checkers, the run must deliver the same messages at the same times as a run that counts from 0.
-#[test]
+#[apply(on_both_engines!)]
 fn no_fault_tells_a_wrapping_ring_from_another() {
     for seed in crate::seeds::selected(24) {
         let mut plan = Schedule::Random.draw(seed, None);
@@ -87,7 +87,7 @@ fn no_fault_tells_a_wrapping_ring_from_another() {
 }
 
 /// The members renumber one after another while messages are under way.
-#[test]
+#[apply(on_both_engines!)]
 fn messages_stay_in_order_while_the_ring_sequence_restarts() {
     for restarted in 1..=3 {
         let mut c = ScriptedCluster::new(3);

@@ -59,6 +59,8 @@ pub(crate) struct Driver<T: Transport> {
     setup: Option<Setup>,
     /// The sans-IO node; `None` until the first socket is bound.
     node: Option<Node>,
+    /// Has the node while the loop waits; `None` unless a simulation inspects the node.
+    node_slot: Option<crate::host::NodeSlot>,
     /// The settings from which sockets are created.
     network: Network<T>,
     /// Wakes the loop at the node's next deadline.
@@ -217,12 +219,12 @@ impl<T: Transport> Driver<T> {
     /// Waits for the next event. Datagrams come first, but after many batches in a row, other work gets a turn.
     async fn wait(&mut self) -> Wakeup {
         let deadline = self.deadline();
-        let accepts_requests = self.has_handles
-            && !self.leaving
-            && self.node.is_some()
-            && self.blocked_requests.is_empty();
+        let has_node = self.node.is_some();
+        let accepts_requests =
+            self.has_handles && !self.leaving && has_node && self.blocked_requests.is_empty();
         let receives = self.consecutive_batches < CONSECUTIVE_BATCHES_MAX;
         self.consecutive_batches += 1;
+        self.swap_with_slot();
         let wakeup = tokio::select! {
             biased;
             packets = receive(&mut self.socket, &mut self.link_sockets, &mut self.batch), if receives => Wakeup::Received(packets),
@@ -231,16 +233,24 @@ impl<T: Transport> Driver<T> {
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
             seq = self.saver.preallocated(&self.store) => Wakeup::Preallocated(seq),
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
-            () = program_work(&mut self.program), if self.node.is_some() => Wakeup::Time,
+            () = program_work(&mut self.program), if has_node => Wakeup::Time,
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
-            () = coordination_work(&mut self.coordination), if self.node.is_some() => Wakeup::Time,
+            () = coordination_work(&mut self.coordination), if has_node => Wakeup::Time,
             () = self.alarm.sleep_until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
         };
+        self.swap_with_slot();
         if !matches!(wakeup, Wakeup::Received(_)) {
             self.consecutive_batches = 0;
         }
         wakeup
+    }
+
+    /// Lends the node to a simulation before a wait, or takes it back afterwards.
+    fn swap_with_slot(&mut self) {
+        if let Some(slot) = &self.node_slot {
+            std::mem::swap(&mut self.node, &mut slot.lock().expect("swaps don't panic"));
+        }
     }
 
     fn deadline(&self) -> Option<time::Instant> {

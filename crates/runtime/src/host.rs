@@ -68,7 +68,15 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
 
     /// Called when a task has panicked. tokio would only print the panic, but a simulation has to fail.
     fn on_panic(&self);
+
+    /// Returns the place for the node of an event loop that starts now, if the simulation wants to
+    /// inspect that node.
+    fn node_slot(&self) -> Option<NodeSlot>;
 }
+
+/// The place in which an event loop leaves its node while it waits. A simulation can look at the
+/// node there without running the loop, which may even be paused.
+pub type NodeSlot = Arc<std::sync::Mutex<Option<ringwright_node::Node>>>;
 
 /// A simulated socket, which is closed when dropped.
 pub trait Endpoint: Debug + Send + Sync {

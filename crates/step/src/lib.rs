@@ -44,6 +44,6 @@ pub use implementation::{Implementation, UnknownImplementation};
 pub use ringwright_faults::{Rng, panic_text};
 pub use settings::Settings;
 pub use setup::{Machine, Setup};
-pub use step::{Call, Environment, Executor, Step};
+pub use step::{Call, Environment, Executor, Step, hosted};
 pub use timeline::Timeline;
-pub use world::{Status, Unsupported, World};
+pub use world::{Status, World};

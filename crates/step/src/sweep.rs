@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scenario::{Case, Run};
 use crate::timeline::Outcome;
-use crate::world::{Unsupported, World};
+use crate::world::World;
 
 /// The number of runs by outcome. Summaries of parts of a range of seeds can be merged in any order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,13 +89,10 @@ fn tally<K: Ord>(tallies: &mut BTreeMap<K, Tally>, key: K, more: Tally) {
 /// [`Scenario::case`](crate::scenario::Scenario::case).
 ///
 /// Threads that each run a part of the range and [merge](Summary::merge) their summaries get the same result.
-pub fn run<W: World>(
-    seeds: Range<u64>,
-    draw: impl Fn(u64) -> Case,
-) -> Result<Summary, Unsupported> {
+pub fn run<W: World>(seeds: Range<u64>, draw: impl Fn(u64) -> Case) -> Summary {
     let mut summary = Summary::default();
     for seed in seeds {
-        summary.add(seed, draw(seed).run::<W>()?);
+        summary.add(seed, draw(seed).run::<W>());
     }
-    Ok(summary)
+    summary
 }

@@ -9,7 +9,7 @@ use ringwright_totem::{Instant, NodeId, RingId};
 
 use crate::history::History;
 use crate::host::Losses;
-use crate::script::{Script, ScriptCommand};
+use crate::script::ScriptCommand;
 use crate::settings::Settings;
 
 /// A simulated cluster in virtual time. Two worlds with the same settings, given the same commands at the same times, have
@@ -43,17 +43,6 @@ pub trait World {
 
     /// Returns the datagrams lost so far.
     fn losses(&self) -> Losses;
-
-    /// Returns an error if this engine can't run these settings and this script.
-    fn supports(settings: &Settings, script: &Script) -> Result<(), Unsupported>;
-}
-
-/// A feature that an engine doesn't support.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unsupported {
-    /// The cluster has a quorum device, whose server only the engine `step` models.
-    #[error("a quorum device: only the engine `step` models its server")]
-    QuorumDevice,
 }
 
 /// The status of a running node.

@@ -20,7 +20,7 @@ use crate::system::System;
 use crate::{panics, power, recorder, tunnel};
 
 /// The timing of [`SimHosts::pause`], which knows neither the pause's end nor the simulation's steps.
-const OPEN_PAUSE: Pause = Pause {
+pub(crate) const OPEN_PAUSE: Pause = Pause {
     length_max: Duration::from_secs(10),
     tick: Duration::from_millis(1),
 };

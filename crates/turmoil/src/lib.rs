@@ -20,6 +20,8 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]
 
+#[cfg(feature = "cluster")]
+mod cluster;
 mod disk;
 mod entropy;
 mod hosts;
@@ -47,9 +49,10 @@ pub use search::{Failure, Fault, Roster, Search, Summary, Trial};
 pub use seeds::seeds;
 
 /// The parts that ringwright's own simulations share with this crate. Any release may change them.
+#[cfg(feature = "cluster")]
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::system::{Delivery, Outgoing, PowerRequest, System};
+    pub use crate::cluster::loops::Turmoil;
 }
 
 /// The examples of the README are tests.

@@ -190,6 +190,8 @@ pub struct System {
     clock_error: i32,
     /// The seed of the steps of the time of day; `None` if the time of day is right.
     pub(crate) clock_steps: Option<u64>,
+    /// Where the event loop leaves its node while it waits; `None` if nothing inspects the node.
+    pub(crate) node_slot: Option<host::NodeSlot>,
 }
 
 impl System {
@@ -222,6 +224,7 @@ impl System {
             address,
             clock_error: i32::try_from(drawn).expect("the error is small"),
             clock_steps: None,
+            node_slot: None,
         }
     }
 
@@ -464,6 +467,10 @@ impl host::SimulatedMachine for System {
 
     fn leaks_tasks(&self) -> bool {
         PANIC_ENDS_RUNTIME && self.state.try_lock().is_ok_and(|it| it.panic.is_some())
+    }
+
+    fn node_slot(&self) -> Option<host::NodeSlot> {
+        self.node_slot.clone()
     }
 
     fn on_panic(&self) {

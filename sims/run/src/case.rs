@@ -47,29 +47,26 @@ impl Subject {
     /// Panics if a simulated node does.
     pub fn run<W: World>(&self, seed: u64) -> Result<Run, Failure> {
         let Some(schedule) = self.schedule() else {
-            return self.run_case::<W>(&self.case(seed)?.expect("all but schedules have a case"));
+            return Ok(
+                self.run_case::<W>(&self.case(seed)?.expect("all but schedules have a case"))
+            );
         };
         Ok(run_plan::<W>(&schedule.draw(seed, self.nodes)))
     }
 
-    fn run_case<W: World>(&self, case: &Case) -> Result<Run, Failure> {
-        let Self { name, engine, .. } = self;
-        let refused = |why| Failure::new(format!("{name} on {engine}: cannot express {why}"));
-        let mut run = case.run::<W>().map_err(refused)?;
+    fn run_case<W: World>(&self, case: &Case) -> Run {
+        let mut run = case.run::<W>();
         // The scenarios' descriptions use the report's names, so the timeline must too.
         if self.has_report_machines() {
             for (lane, name) in run.timeline.lanes.iter_mut().zip(REPORT_NAMES) {
                 lane.name = name.into();
             }
         }
-        Ok(run)
+        run
     }
 
     /// Runs a seed of the scenario `master1` with each remedy. Returns nothing for other subjects, other files, or ringwright.
-    pub(crate) fn run_with_remedies<W: World>(
-        &self,
-        seed: u64,
-    ) -> Result<Vec<(&'static str, Run)>, Failure> {
+    pub(crate) fn run_with_remedies<W: World>(&self, seed: u64) -> Vec<(&'static str, Run)> {
         let is_as_reported = self.name == MASTER1.name
             && self.implementation != Implementation::Ringwright
             && self.conf.is_none()
@@ -79,7 +76,7 @@ impl Subject {
         let remedies = is_as_reported.then(|| remedies(seed, &options));
         let remedies = remedies.into_iter().flatten();
         remedies
-            .map(|(remedy, case)| Ok((remedy, self.run_case::<W>(&case)?)))
+            .map(|(remedy, case)| (remedy, self.run_case::<W>(&case)))
             .collect()
     }
 

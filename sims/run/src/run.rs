@@ -30,7 +30,7 @@ const NOT_PROVEN: &str = "A second owner of the address is the report's most lik
 pub fn run<W: World>(subject: &Subject, output: &RunOptions) -> Outcome {
     let seed = output.seed.unwrap_or_else(|| subject.default_seed());
     let mut report = Report::simulate::<W>(subject, seed)?;
-    for (remedy, run) in subject.run_with_remedies::<W>(seed)? {
+    for (remedy, run) in subject.run_with_remedies::<W>(seed) {
         report
             .remedied
             .push((remedy, text::result(&run.timeline, true)));

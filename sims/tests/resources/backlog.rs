@@ -58,7 +58,7 @@ impl LatencySpike {
 }
 
 /// The ring once sent as much as the higher latency allows before the leases had grown, and mistook a falling latency for spare bandwidth.
-#[test]
+#[apply(on_both_engines!)]
 fn a_distance_that_changes_under_load_costs_no_address() {
     for (one_way_millis, len) in [(280, 2000), (500, 6000)] {
         let spike = LatencySpike {
@@ -90,7 +90,7 @@ fn long_random_latency_spikes_cost_no_address() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_moves_before_a_backlog_is_sent() {
     for (transport, sender) in [("knet", 2), ("udpu", 3)] {
         let (mut c, _) = narrow(&[1, 2, 3], transport, 2000);
@@ -104,7 +104,7 @@ fn an_address_moves_before_a_backlog_is_sent() {
 }
 
 /// The manager's first message once overtook its own join, and was dropped.
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_that_is_requested_as_a_node_starts_is_answered() {
     for (nodes, transport) in [(1, "knet"), (3, "knet"), (5, "udpu")] {
         for millis in [0, 1, 5, 60] {

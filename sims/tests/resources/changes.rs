@@ -15,7 +15,7 @@ fn cleanup() -> Change {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_is_answered_once_all_nodes_stored_it() {
     let mut c = settled(3);
     let version = c.change(2, configuration(&[], "")).unwrap();
@@ -28,7 +28,7 @@ fn a_change_is_answered_once_all_nodes_stored_it() {
     assert_eq!(c.manager(3).shared(), c.manager(1).shared());
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_full_disk_delays_only_the_answer() {
     let mut c = settled(3);
     c.executor(3).full = true;
@@ -41,7 +41,7 @@ fn a_full_disk_delays_only_the_answer() {
     assert_eq!(c.world().executor(3).base, c.world().executor(1).base);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn terms_increase_even_if_ring_sequences_restart() {
     let mut c = settled(3);
     for id in [3, 2, 3] {
@@ -64,7 +64,7 @@ fn terms_increase_even_if_ring_sequences_restart() {
 }
 
 /// A node that stops leaves the managers' group first, and then the ring. The quorum in between must not count for the next ring.
-#[test]
+#[apply(on_both_engines!)]
 fn a_ring_without_quorum_begins_no_term() {
     for (leaving, staying) in [(1, 2), (2, 1)] {
         let mut c = settled(2);
@@ -75,7 +75,7 @@ fn a_ring_without_quorum_begins_no_term() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn without_quorum_nothing_is_changed() {
     let mut c = settled(3);
     c.isolate(&[1]);
@@ -98,7 +98,7 @@ fn without_quorum_nothing_is_changed() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_isolated_change_never_replaces_an_acknowledged_one() {
     let mut c = settled(3);
     c.change(1, configuration(&[], "")).unwrap();
@@ -130,7 +130,7 @@ fn an_isolated_change_never_replaces_an_acknowledged_one() {
 }
 
 /// Both nodes are on the ring, and make it quorate, before their managers have joined the group.
-#[test]
+#[apply(on_both_engines!)]
 fn a_minority_waits_for_the_managers_of_nodes_that_start() {
     let lone = (1..=3).map(|id| (3, vec![id]));
     let pairs = [[1, 2], [2, 4], [4, 5]].map(|pair| (5, pair.to_vec()));
@@ -156,7 +156,7 @@ fn a_minority_waits_for_the_managers_of_nodes_that_start() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_waits_while_a_voter_may_still_bring_a_manager() {
     for (count, voters) in [(3, &[2, 3][..]), (5, &[3, 4, 5])] {
         let mut c = started(count, voters);
@@ -167,7 +167,7 @@ fn a_change_waits_while_a_voter_may_still_bring_a_manager() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_returns_beside_a_voter_takes_no_quorum_away() {
     let mut c = started(3, &[3]);
     c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());
@@ -179,7 +179,7 @@ fn a_node_that_returns_beside_a_voter_takes_no_quorum_away() {
     assert_eq!(c.manager(2).members().len(), 2);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_early_change_waits_for_the_members_to_settle() {
     let mut c = started(3, &[]);
     let members = |c: &Step| c.manager(1).members().len() == 3;
@@ -188,7 +188,7 @@ fn an_early_change_waits_for_the_members_to_settle() {
     assert!(c.change(1, configuration(&[], "")).is_ok());
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_starts_takes_the_newest_configuration() {
     let mut c = settled(3);
     c.crash(3);
@@ -205,7 +205,7 @@ fn a_node_that_starts_takes_the_newest_configuration() {
     assert_eq!(stored.version().epoch, version.epoch);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_configuration_of_another_cluster_replaces_nothing() {
     // The foreign configuration loses whatever its term, version or age, even against a single member.
     for (history, absent) in [(0, None), (1, None), (u64::MAX, None), (u64::MAX, Some(2))] {
@@ -242,7 +242,7 @@ fn a_configuration_of_another_cluster_replaces_nothing() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_acknowledged_change_survives_a_full_restart() {
     let mut c = settled(3);
     let version = c.change(3, configuration(&[], ADDRESS)).unwrap();
@@ -260,7 +260,7 @@ fn an_acknowledged_change_survives_a_full_restart() {
     assert_eq!(c.manager(1).shared().config.version().epoch, version.epoch);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_a_manager_only_votes() {
     let mut c = started(3, &[1]);
     c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());
@@ -271,7 +271,7 @@ fn a_node_without_a_manager_only_votes() {
     assert!(!c.manager(2).shared().nodes.contains_key(&n(1)));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn attributes_and_cleanups_reach_their_node() {
     let mut c = settled(3);
     let set = Change::Attribute {
@@ -292,7 +292,7 @@ fn attributes_and_cleanups_reach_their_node() {
 }
 
 /// The service prefers no node. It runs on node 2, as node 1 was on standby when it was started.
-#[test]
+#[apply(on_both_engines!)]
 fn a_cleanup_during_a_restart_moves_nothing() {
     let service = |fake: &str, standby: &str| {
         let service = format!(
@@ -332,7 +332,7 @@ fn a_cleanup_during_a_restart_moves_nothing() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_resource_is_shown_running_during_a_cleanup() {
     let mut c = settled(3);
     c.change(2, configuration(&[], ADDRESS)).unwrap();
@@ -360,7 +360,7 @@ fn a_resource_is_shown_running_during_a_cleanup() {
 }
 
 /// The monitor's result and the cleanup cross on the ring: the others receive the result after the cleanup.
-#[test]
+#[apply(on_both_engines!)]
 fn a_concurrent_cleanup_keeps_the_monitor() {
     for delay in (150..250).map(|tenths| Duration::from_micros(tenths * 100)) {
         let mut c = settled(3);
@@ -382,7 +382,7 @@ fn service(id: &str, content: &str) -> String {
     )
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_deleted_service_is_stopped_although_a_group_or_clone_takes_its_name() {
     let unfenced = |resources: &str| configuration(&[("stonith-enabled", "false")], resources);
     let new = service("new", "");
@@ -404,7 +404,7 @@ fn a_deleted_service_is_stopped_although_a_group_or_clone_takes_its_name() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_managed_member_of_an_unmanaged_group_stays_stopped() {
     let managed = |id: &str, value: bool| {
         format!(
@@ -429,7 +429,7 @@ fn a_managed_member_of_an_unmanaged_group_stays_stopped() {
 }
 
 /// A node that stops leaves the managers' group before it leaves the ring. In between, it still has a vote, but stores nothing.
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_beside_a_stopping_node_is_stored_by_a_majority_or_refused() {
     let mut unsafe_answers = Vec::new();
     for (leaving, staying) in [(1, 2), (2, 1)] {

@@ -140,14 +140,14 @@ fn delays() -> Vec<(&'static str, String)> {
     ]
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn every_kind_of_delay_decides_the_race() {
     for (parameters, text) in delays() {
         assert_winner(true, "transport: udpu", BOTH_WAYS, parameters, &text);
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delay_decides_the_race_after_every_kind_of_cut() {
     let cuts: [Cut; 4] = [
         BOTH_WAYS,
@@ -179,7 +179,7 @@ fn a_delay_decides_the_race_after_every_kind_of_cut() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_random_delay_lets_either_node_win() {
     let winners: Vec<_> = (0..8)
         .flat_map(|seed| {
@@ -296,7 +296,7 @@ const PRIORITIES: &[(bool, &str)] = &[
     ),
 ];
 
-#[test]
+#[apply(on_both_engines!)]
 fn every_kind_of_priority_decides_the_race() {
     for (is_delayed, text) in PRIORITIES {
         let text = text.replace("@t", "%").replace('@', "ocf:pacemaker:Dummy");

@@ -21,7 +21,7 @@ fn request_for(name: &str) -> Change {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_online_node_is_fenced_once_on_request() {
     let mut c = running(&device("p1", &[]));
     c.change(1, request()).unwrap();
@@ -37,7 +37,7 @@ fn an_online_node_is_fenced_once_on_request() {
     assert_eq!(past[0].failure, None);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_request_to_fence_ends_when_it_fails() {
     let mut c = running(&device("p1", &[]));
     c.environment().inert_devices = true;
@@ -51,7 +51,7 @@ fn a_request_to_fence_ends_when_it_fails() {
 }
 
 /// A short interruption is harmless, and fencing a lost node waits for corosync's detection time.
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_request_to_fence_shortens_no_later_wait() {
     for failing in ["p1 reboot node3", "p1 serves node3"] {
         let mut c = running(&device("p1", &[]));
@@ -69,7 +69,7 @@ fn a_failed_request_to_fence_shortens_no_later_wait() {
 }
 
 /// A device that fails before the wait is over doesn't shorten it, either.
-#[test]
+#[apply(on_both_engines!)]
 fn a_failing_device_shortens_no_wait() {
     let mut c = running(&device("p1", &[]));
     let failing = "p1 serves node3";
@@ -83,7 +83,7 @@ fn a_failing_device_shortens_no_wait() {
 }
 
 /// The machine is running again before its device reports the reboot.
-#[test]
+#[apply(on_both_engines!)]
 fn a_late_report_counts_as_success() {
     for asked in [true, false] {
         let mut c = running(&device("p1", &[]));
@@ -109,7 +109,7 @@ fn a_late_report_counts_as_success() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_confirmation_is_no_report_of_a_device() {
     let mut c = running(&device("p1", &[]));
     let slow = Duration::from_secs(20);
@@ -126,7 +126,7 @@ fn a_confirmation_is_no_report_of_a_device() {
 }
 
 /// One broken device must not prevent an administrator from fencing another node, or from trying again.
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_request_to_fence_prevents_no_other() {
     let mut c = running(&device("p1", &[]));
     let failing = "p1 reboot node3";
@@ -141,7 +141,7 @@ fn a_failed_request_to_fence_prevents_no_other() {
 }
 
 /// A request that stayed pending would switch off the node at some unexpected later time.
-#[test]
+#[apply(on_both_engines!)]
 fn a_request_to_fence_ends_when_it_is_refused_later() {
     let mut c = running(&device("p1", &[]));
     let slow = Duration::from_secs(2);
@@ -164,7 +164,7 @@ fn a_request_to_fence_ends_when_it_is_refused_later() {
     assert_eq!(fencings(&c), ["p1 reboot node3"]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn harmful_requests_to_fence_are_refused() {
     let is_refused =
         |c: &mut ScriptedCluster| matches!(c.change(1, request()), Err(ChangeError::Refused(_)));
@@ -177,7 +177,7 @@ fn harmful_requests_to_fence_are_refused() {
     assert!(matches!(c.change(1, suicide), Err(ChangeError::Refused(_))));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_a_fence_device_is_reported() {
     let unserved = |parameters: &[&str]| {
         let c = running(&device("p1", parameters));

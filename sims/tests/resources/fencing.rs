@@ -52,7 +52,7 @@ fn warns(cluster: &ScriptedCluster, of: &str) -> bool {
     warnings.iter().any(|warning| warning.starts_with(of))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_fence_device_alone_fences_no_node() {
     let mut c = running(&device("p1", &[]));
     c.pass(Duration::from_mins(3));
@@ -78,7 +78,7 @@ fn a_fence_device_alone_fences_no_node() {
     assert_eq!(c.holders("web").len(), 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lost_node_is_fenced_once_before_failover() {
     let mut c = running(&device("p1", &[]));
     c.crash(1);
@@ -97,7 +97,7 @@ fn a_lost_node_is_fenced_once_before_failover() {
     assert_eq!(fencings(&c).len(), 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn only_a_failed_stop_causes_fencing() {
     for (code, fenced) in [
         (ExitCode::Unimplemented, false),
@@ -157,7 +157,7 @@ fn break_agent(c: &mut ScriptedCluster, resource: &str) {
 }
 
 /// Otherwise broken agents would cause one healthy node after another to be fenced, as long as the nodes return.
-#[test]
+#[apply(on_both_engines!)]
 fn at_most_two_nodes_are_fenced_for_failed_stops() {
     let mut c = settled(3);
     let other = WEB.replace("web", "db");
@@ -189,7 +189,7 @@ fn at_most_two_nodes_are_fenced_for_failed_stops() {
 }
 
 /// Probes of an agent that hangs fail, so every node has to stop a resource that it never started.
-#[test]
+#[apply(on_both_engines!)]
 fn a_resource_that_never_ran_causes_no_fencing() {
     let mut c = settled(3);
     break_agent(&mut c, "web");
@@ -208,7 +208,7 @@ fn a_resource_that_never_ran_causes_no_fencing() {
 }
 
 /// A resource's timeouts are removed with its definition, and no other node will start it.
-#[test]
+#[apply(on_both_engines!)]
 fn a_deleted_resource_causes_no_fencing() {
     let mut c = running(&device("p1", &[]));
     let slow = Duration::from_secs(45);
@@ -226,7 +226,7 @@ fn a_deleted_resource_causes_no_fencing() {
 }
 
 /// The fenced node stays off, so the other two can't be fenced, and continue.
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_stop_on_two_remaining_nodes_blocks_no_address() {
     let mut c = running(&device("p1", &[]));
     break_agent(&mut c, "web");
@@ -239,7 +239,7 @@ fn a_failed_stop_on_two_remaining_nodes_blocks_no_address() {
     c.until("an address", |c| c.holders("ClusterIP").len() == 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn connected_nodes_are_fenced_one_at_a_time() {
     let mut c = settled(5);
     let clone = format!("<clone id=\"all\">{WEB}</clone>");
@@ -274,7 +274,7 @@ fn connected_nodes_are_fenced_one_at_a_time() {
     assert_eq!(fencings(&c).len(), 1, "{:?}", fencings(&c));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_inert_device_fences_no_node() {
     let mut c = running(&device("p1", &[]));
     let at = home(c.world(), "web");
@@ -310,7 +310,7 @@ fn an_inert_device_fences_no_node() {
     assert!(why.contains("still online"), "{why}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_fenced_node_without_a_restart_is_reported() {
     let mut c = running(&device("p1", &[]));
     c.environment().inert_devices = true;
@@ -331,7 +331,7 @@ fn a_fenced_node_without_a_restart_is_reported() {
     assert!(!is_reported(&c));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn fencing_without_a_device_is_retried_after_a_change() {
     let mut c = running(&device("p1", &["pcmk_host_list=node2 node3"]));
     c.crash(1);
@@ -356,7 +356,7 @@ fn fencing_without_a_device_is_retried_after_a_change() {
     assert_eq!(fencings(&c), ["p1 reboot node1"]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn failed_fencing_is_retried_with_backoff() {
     let mut c = running(&device("p1", &[]));
     c.environment()
@@ -371,7 +371,7 @@ fn failed_fencing_is_retried_with_backoff() {
     c.until("moved", |c| c.holders("web").iter().any(|id| *id != 1));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_returns_in_time_isnt_fenced() {
     let mut c = running(&device("p1", &["pcmk_delay_base=5s"]));
     c.isolate(&[1]);
@@ -386,7 +386,7 @@ fn a_node_that_returns_in_time_isnt_fenced() {
     assert_eq!(c.holders("web").len(), 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_fencer_spares_a_returned_node() {
     // The node would be fenced after 2.6 s. The fencer is paused until later, or until just before.
     for pause in [2000, 1300] {
@@ -405,7 +405,7 @@ fn a_paused_fencer_spares_a_returned_node() {
 }
 
 /// Two nodes that can't reach each other can't be in one ring, so one of them is excluded. The others still receive from it.
-#[test]
+#[apply(on_both_engines!)]
 fn an_excluded_node_gets_time_to_rejoin() {
     for (cut, fenced) in [(12, 0), (30, 1)] {
         let mut c = settled(4);
@@ -420,7 +420,7 @@ fn an_excluded_node_gets_time_to_rejoin() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_minority_fences_no_node() {
     let mut c = running(&device("p1", &[]));
     c.environment().inert_devices = true;
@@ -436,7 +436,7 @@ fn a_minority_fences_no_node() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_leased_address_needs_no_fencing() {
     let mut c = settled(3);
     let devices = device("p1", &[]);
@@ -454,7 +454,7 @@ fn a_leased_address_needs_no_fencing() {
     assert!(c.within(Duration::from_secs(10), moved));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn fencing_follows_levels_and_skips_disabled_devices() {
     let off = "<meta_attributes id=\"off\"><nvpair id=\"o1\" name=\"target-role\" value=\"Stopped\"/></meta_attributes>";
     let disabled = device("p0", &[]).replace("<operations>", &format!("{off}<operations>"));
@@ -493,7 +493,7 @@ fn fencing_follows_levels_and_skips_disabled_devices() {
 }
 
 /// A machine with only one power supply on is one failure away from an outage.
-#[test]
+#[apply(on_both_engines!)]
 fn a_power_supply_is_restored_if_the_fencer_dies() {
     let devices = format!("{}{}", device("p1", &[]), device("p2", &[]));
     let mut c = settled(5);
@@ -534,7 +534,7 @@ fn a_power_supply_is_restored_if_the_fencer_dies() {
     assert!(other.shared().supplies_off.is_empty());
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_device_is_reported_despite_a_successful_one() {
     let devices = format!("{}{}", device("p1", &[]), device("p2", &[]));
     let mut c = running(&devices);
@@ -554,7 +554,7 @@ fn a_failed_device_is_reported_despite_a_successful_one() {
     assert!(!warns(&c, warning));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_never_seen_gets_time_to_start() {
     let mut c = running(&device("p1", &[]));
     let all = format!("{WEB}{ADDRESS}{}", device("p1", &[]));
@@ -596,7 +596,7 @@ fn a_node_never_seen_gets_time_to_start() {
     assert_eq!(fencings(&c), ["p1 reboot node3"]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_never_seen_is_probed_before_its_service_starts_elsewhere() {
     let mut c = running(&device("p1", &[]));
     // In some rounds, the other nodes plan before the last one's manager has joined.
@@ -619,7 +619,7 @@ fn a_node_never_seen_is_probed_before_its_service_starts_elsewhere() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_a_manager_isnt_fenced() {
     let mut c = started(3, &[3]);
     c.until("settled", |c| c.is_settled() && c.manager(2).is_quorate());

@@ -64,7 +64,7 @@ fn fail_over(
     (c, lost..end)
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     let seeds = crate::seeds::selected(12);
     let (mut late, mut slow_rings) = (Vec::new(), 0);
@@ -134,7 +134,7 @@ fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     assert!(late.is_empty(), "bounded_failover:\n{}", late.join("\n"));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_moves_although_its_stop_never_returns() {
     let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
     run(&mut c, ADDRESS);
@@ -145,7 +145,7 @@ fn an_address_moves_although_its_stop_never_returns() {
     c.until("gone", |c| is_down(c, 1));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_stop_that_hangs_without_a_lease_is_tried_again() {
     let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
     run(&mut c, ADDRESS);
@@ -178,7 +178,7 @@ fn a_stop_that_hangs_without_a_lease_is_tried_again() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_round_trip_that_jumps_to_300_ms_costs_no_address() {
     for (nodes, totem) in [
         (3, "transport: knet"),
@@ -206,7 +206,7 @@ fn two_nodes() -> ScriptedCluster {
     c
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_nodes_sit_out_a_cut_that_corosync_sits_out() {
     let mut c = two_nodes();
     let mode = c.node(2).engine().ring().mode();
@@ -229,7 +229,7 @@ fn two_nodes_sit_out_a_cut_that_corosync_sits_out() {
     assert_held(&c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn addresses_that_need_no_quorum_make_the_ring_patient() {
     let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
     run(&mut c, ADDRESS);
@@ -242,7 +242,7 @@ fn addresses_that_need_no_quorum_make_the_ring_patient() {
         .until("moved", |c| c.holders("ClusterIP") == [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn one_of_two_takes_over_only_while_it_is_connected() {
     let mut c = two_nodes();
     let consent = [("ringwright-accept-two-holders", "true")];
@@ -270,7 +270,7 @@ fn one_of_two_takes_over_only_while_it_is_connected() {
     let _ = c.verdict();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_first_monitor_ends_its_step_although_the_lease_has_expired_meanwhile() {
     let resources = |interval: u32| {
         format!(
@@ -292,7 +292,7 @@ fn a_first_monitor_ends_its_step_although_the_lease_has_expired_meanwhile() {
         && c.holders("ClusterIP") == [1]));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_start_that_was_given_up_does_not_take_effect_after_the_stop() {
     let service = |role| {
         format!(

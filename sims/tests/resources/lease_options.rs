@@ -62,7 +62,7 @@ fn is_off(c: &Step) -> bool {
     c.holders("ClusterIP").is_empty()
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_running_address_loses_and_regains_its_lease_without_a_gap() {
     for change in without_lease() {
         let mut c = running_with(change);
@@ -76,7 +76,7 @@ fn a_running_address_loses_and_regains_its_lease_without_a_gap() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_that_has_not_got_its_lease_yet_starts_elsewhere_only_after_fencing() {
     for change in without_lease() {
         let mut c = running_with(change);
@@ -98,7 +98,7 @@ fn an_address_that_has_not_got_its_lease_yet_starts_elsewhere_only_after_fencing
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_without_a_lease_on_a_lost_node_does_not_start_under_another_name() {
     let mut c = running_with(configuration(
         &[UNFENCED, ("maintenance-mode", "true")],
@@ -121,7 +121,7 @@ fn an_address_without_a_lease_on_a_lost_node_does_not_start_under_another_name()
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_shorter_lease_does_not_apply_to_a_holder_that_has_not_heard_of_it() {
     let mut c = running_with(configuration(&[("ringwright-lease", "60s")], ADDRESS));
     c.isolate(&[1])
@@ -136,7 +136,7 @@ fn a_shorter_lease_does_not_apply_to_a_holder_that_has_not_heard_of_it() {
     assert_eq!((c.holders("ClusterIP"), c.verdict()), (vec![2], Ok(())));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn all_daemons_can_be_stopped_in_maintenance_while_the_address_and_its_service_stay() {
     let group = format!(
         r#"<group id="g">{ADDRESS}<primitive id="web" class="ocf" provider="pacemaker" type="Dummy"/></group>"#

@@ -36,7 +36,7 @@ fn moves(mut c: ScriptedCluster) -> ScriptedCluster {
     c
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_killed_nodes_lease_expires_before_failover() {
     let mut c = running();
     c.crash(1);
@@ -45,7 +45,7 @@ fn a_killed_nodes_lease_expires_before_failover() {
     assert!(c.world().resource_events(2).any(waited));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_nodes_lease_expires_before_failover() {
     let mut c = running();
     c.freeze(1);
@@ -58,7 +58,7 @@ fn a_paused_nodes_lease_expires_before_failover() {
     assert_eq!(c.holders("ClusterIP"), [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_isolated_node_releases_its_address() {
     let mut c = running();
     c.isolate(&[1]);
@@ -71,11 +71,11 @@ fn an_isolated_node_releases_its_address() {
     assert_eq!(c.holders("ClusterIP"), [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_member_costs_no_knet_node_its_lease() {
     let conf = crate::links::conf(&["10.0.0"], "  token: 1000\n  failure_detection: fast\n");
     let setup = Setup::from_conf(&conf, Implementation::Ringwright, &BTreeMap::new()).unwrap();
-    let mut c = ScriptedCluster::<Step>::started(Settings::from_setup(setup, 7).with_resources());
+    let mut c = ScriptedCluster::started(Settings::from_setup(setup, 7).with_resources());
     c.until("settled", |c| c.is_settled() && c.manager(1).is_quorate());
     c.change(2, configuration(&[], ADDRESS)).unwrap();
     c.until("placed", |c| {
@@ -90,7 +90,7 @@ fn a_paused_member_costs_no_knet_node_its_lease() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn leases_are_brief_only_while_the_other_managers_have_a_majority() {
     let mut c = running();
     let brief = c.manager(1).own_lease_length();
@@ -112,7 +112,7 @@ fn leases_are_brief_only_while_the_other_managers_have_a_majority() {
     c.until("moved", |c| c.holders("ClusterIP") == [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_restarted_process_keeps_its_address() {
     let mut c = running();
     c.crash(1);
@@ -124,7 +124,7 @@ fn a_restarted_process_keeps_its_address() {
     assert_eq!(c.holders("ClusterIP"), [1]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn without_leases_or_fencing_an_address_is_held_twice() {
     let mut c = settled(3);
     let options = [("ringwright-lease", "false"), ("stonith-enabled", "false")];
@@ -137,7 +137,7 @@ fn without_leases_or_fencing_an_address_is_held_twice() {
     assert_eq!(c.verdict().unwrap_err().property, "one_holder");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn disabling_leases_keeps_the_address() {
     let mut c = running();
     let options = [("ringwright-lease", "false"), ("stonith-enabled", "false")];
@@ -149,7 +149,7 @@ fn disabling_leases_keeps_the_address() {
     assert!(!events.any(|event| matches!(event, Event::LeaseExpired { .. })));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_first_start_waits_for_an_absent_nodes_lease() {
     let mut c = started(3, &[]);
     c.crash(3);
@@ -163,7 +163,7 @@ fn the_first_start_waits_for_an_absent_nodes_lease() {
     assert!(c.now().since(Instant::ZERO) > Duration::from_secs(4));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_holder_survives_the_loss_of_another_node() {
     let lose: [fn(&mut ScriptedCluster, u32); 2] = [
         |c, id| {
@@ -188,7 +188,7 @@ fn a_holder_survives_the_loss_of_another_node() {
 }
 
 /// A process is paused between the request to start the address and the start, and resumes when another node has the address.
-#[test]
+#[apply(on_both_engines!)]
 fn a_start_permitted_before_a_revocation_is_cancelled() {
     let mut c = settled(3);
     c.request(2, configuration(&[("ringwright-lease", "10s")], ADDRESS));
@@ -210,7 +210,7 @@ fn a_start_permitted_before_a_revocation_is_cancelled() {
 
 /// A restarted process finds its address, but its first renewal takes so long that the lease expires. A cleanup makes all nodes
 /// forget the address, so a plan starts it on another node. The first node once started it at the same time, without a plan.
-#[test]
+#[apply(on_both_engines!)]
 fn a_forgotten_address_is_only_started_by_a_plan() {
     let mut c = settled(3);
     // Without a monitor, no node notices that the address is gone.
@@ -242,7 +242,7 @@ fn a_forgotten_address_is_only_started_by_a_plan() {
     assert_eq!(c.holders("ClusterIP"), [1]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_fenced_nodes_lease_ends_at_once() {
     let mut c = settled(3);
     let device = "<primitive id=\"p\" class=\"stonith\" type=\"fence_x\"><instance_attributes id=\"p-p\">\
@@ -262,7 +262,7 @@ fn a_fenced_nodes_lease_ends_at_once() {
 }
 
 /// Virtual machines are paused for this long by a snapshot or a migration.
-#[test]
+#[apply(on_both_engines!)]
 fn a_dependent_service_survives_a_short_pause() {
     let mut c = settled(3);
     let group = format!(
@@ -303,7 +303,7 @@ fn run_site(c: &mut ScriptedCluster, is_source: bool) -> u32 {
     c.world().holders("ClusterIP")[0]
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_running_address_has_a_lease_only_while_it_is_no_source() {
     let mut c = settled(3);
     for is_source in [false, true, false] {
@@ -312,7 +312,7 @@ fn a_running_address_has_a_lease_only_while_it_is_no_source() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_source_address_stays_on_an_unplugged_interface() {
     let mut c = settled(3);
     let home = run_site(&mut c, true);
@@ -321,7 +321,7 @@ fn a_source_address_stays_on_an_unplugged_interface() {
     assert_eq!(c.holders("ClusterIP"), [home]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_deleted_source_is_stopped_before_its_address() {
     for left in [ADDRESS, ""] {
         let mut c = settled(3);
@@ -343,7 +343,7 @@ fn a_deleted_source_is_stopped_before_its_address() {
 
 /// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
 /// node is fenced.
-#[test]
+#[apply(on_both_engines!)]
 fn a_default_source_address_has_no_lease() {
     let mut c = settled(3);
     let home = run_site(&mut c, true);
@@ -357,7 +357,7 @@ fn a_default_source_address_has_no_lease() {
 
 /// A restarted process finds its address, and is away until the lease has expired. It once started the address again as soon as
 /// it had quorum, before it had heard where that was.
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_found_before_a_pause_stays_with_its_next_holder() {
     for (delay, job, has_started) in [(20, 1, true), (1, 1, true), (20, 1, false), (1, 200, false)]
     {

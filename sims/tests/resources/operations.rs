@@ -39,7 +39,7 @@ fn count(world: &Step, action: &str) -> usize {
     actions(world).filter(|it| *it == action).count()
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_reloadable_parameter_is_reloaded_and_another_restarts() {
     let mut c = settled(3);
     let with = |port, level| {
@@ -71,7 +71,7 @@ fn a_reloadable_parameter_is_reloaded_and_another_restarts() {
     assert_eq!(after(&mut c, &with("81", "4")), "reload-agent stop start");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cleanup_forgets_no_restart_that_is_due() {
     let mut c = settled(3);
     after(&mut c, &web(&[("port", "80")], ""));
@@ -87,7 +87,7 @@ fn a_cleanup_forgets_no_restart_that_is_due() {
     assert_eq!(after(&mut c, &changed), "stop start");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delayed_start_is_neither_early_nor_put_off_by_new_plans() {
     let mut c = settled(3);
     let late = web(
@@ -104,7 +104,7 @@ fn a_delayed_start_is_neither_early_nor_put_off_by_new_plans() {
     assert!(c.within(Duration::from_secs(3), |c| c.holders("web").len() == 1));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_delayed_monitor_holds_up_nothing() {
     // The simulated clock begins 800 s after a full hour.
     for option in [
@@ -127,7 +127,7 @@ fn a_delayed_monitor_holds_up_nothing() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_resource_that_is_declared_failed_is_recovered() {
     let mut c = settled(3);
     after(

@@ -68,7 +68,7 @@ fn counted(c: &ScriptedCluster) -> Vec<String> {
         .collect()
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn only_a_successor_inherits_an_address() {
     let mut c = running();
     assert_eq!(starts(c.world(), 1), ["start ClusterIP"]);
@@ -85,7 +85,7 @@ fn only_a_successor_inherits_an_address() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_changed_address_isnt_inherited() {
     let mut c = running();
     c.change(2, configuration(&[], &address("10.0.0.57", "Started")))
@@ -94,7 +94,7 @@ fn a_changed_address_isnt_inherited() {
     assert_eq!(starts(c.world(), 1), ["start ClusterIP"; 2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_stopped_address_isnt_inherited() {
     let mut c = running();
     c.change(2, configuration(&[], &address("10.0.0.56", "Stopped")))
@@ -108,7 +108,7 @@ fn a_stopped_address_isnt_inherited() {
     assert_eq!(starts(c.world(), 1), ["start ClusterIP"; 2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_foreign_address_is_retried_with_backoff() {
     let mut c = settled(3);
     c.environment().foreign_addresses.insert("ClusterIP".into());
@@ -137,7 +137,7 @@ fn a_foreign_address_is_retried_with_backoff() {
     );
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_address_stays_on_its_new_node() {
     let mut c = settled(3);
     c.executor(1)
@@ -156,7 +156,7 @@ fn a_failed_address_stays_on_its_new_node() {
 }
 
 /// Three nodes in turn are asked to start the address, and are then paused for longer than its lease.
-#[test]
+#[apply(on_both_engines!)]
 fn late_starts_dont_count_as_failures() {
     let mut c = running();
     for id in 1..=3 {
@@ -176,7 +176,7 @@ fn late_starts_dont_count_as_failures() {
     assert_eq!(counted(&c), Vec::<String>::new());
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_unneeded_revocation_is_repaired() {
     let mut c = running();
     for _ in 0..20 {
@@ -196,7 +196,7 @@ fn proofs(c: &ScriptedCluster, id: u32) -> usize {
 }
 
 /// An attacker records every revocation request, whether or not it arrives, and every confirmation.
-#[test]
+#[apply(on_both_engines!)]
 fn recorded_revocations_do_nothing() {
     type Fault = fn(&mut ScriptedCluster) -> &mut ScriptedCluster;
     let faults: [(Fault, Fault, usize); 4] = [
@@ -224,7 +224,7 @@ fn recorded_revocations_do_nothing() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_holder_replaces_its_revocation_nonce_all_the_time() {
     let mut c = running();
     let mut seen = BTreeSet::new();
@@ -237,7 +237,7 @@ fn a_holder_replaces_its_revocation_nonce_all_the_time() {
     assert_eq!(proofs(&c, 2), 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_nodes_own_address_is_refused_as_resource() {
     let mut c = running();
     let refused = c.change(

@@ -57,7 +57,7 @@ fn stall(c: &mut ScriptedCluster, node: u32, time: Duration) {
     c.heal().resume(node).pass(secs(20));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn services_sit_out_what_corosync_sits_out() {
     let mut c = ScriptedCluster::started(managed(3, "transport: knet", &[]));
     let group = format!(
@@ -77,7 +77,7 @@ fn services_sit_out_what_corosync_sits_out() {
     assert_eq!(mode(c.pass(secs(1))), Mode::Fast);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_holder_in_a_patient_ring_outlasts_its_own_pause_and_the_loss_of_another_node() {
     for (nodes, corosync) in [(3, &[][..]), (3, &[2]), (4, &[2, 3])] {
         let mut c = running(managed(nodes, "transport: udpu\ntoken: 10000", corosync));
@@ -87,7 +87,7 @@ fn a_holder_in_a_patient_ring_outlasts_its_own_pause_and_the_loss_of_another_nod
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn leases_grow_when_a_client_needs_conservative_timeouts() {
     let mut c = running(managed(3, "transport: knet", &[]));
     c.set_followed(3, true).pass(Duration::from_millis(50));
@@ -95,7 +95,7 @@ fn leases_grow_when_a_client_needs_conservative_timeouts() {
     assert_held(&c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn leases_follow_a_reload() {
     let mut settings = managed(3, "transport: knet", &[]);
     let files = &mut settings.setup.as_mut().unwrap().files;
@@ -117,7 +117,7 @@ fn leases_follow_a_reload() {
 }
 
 /// Node 1's file gives it all votes, while the others still count and announce theirs.
-#[test]
+#[apply(on_both_engines!)]
 fn a_minority_does_not_renew_its_own_lease_after_a_reload() {
     let mut settings = managed(5, "transport: udpu", &[]);
     let selfish = (2..=5).fold(conf(5, "transport: udpu"), |conf, node| {
@@ -137,7 +137,7 @@ fn a_minority_does_not_renew_its_own_lease_after_a_reload() {
     assert_eq!(lease_end(c.pass(Duration::from_millis(1500))), before);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cut_while_a_host_changes_to_corosync_costs_no_address() {
     for nodes in [3, 4, 5] {
         let mut c = running(managed(nodes, "transport: udpu", &[]));
@@ -155,7 +155,7 @@ fn a_cut_while_a_host_changes_to_corosync_costs_no_address() {
 }
 
 /// The token takes longer than a lease from the first member that installs the ring to the last.
-#[test]
+#[apply(on_both_engines!)]
 fn a_slow_node_that_joins_costs_no_address() {
     for slow in [2, 3, 5] {
         let mut c = running(managed(5, "transport: udpu", &[]));
@@ -170,7 +170,7 @@ fn a_slow_node_that_joins_costs_no_address() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn no_lease_ends_between_distant_sites_with_slow_disks() {
     for totem in [
         "transport: knet",
@@ -201,7 +201,7 @@ fn no_lease_ends_between_distant_sites_with_slow_disks() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_waits_until_a_slow_ring_has_counted_its_votes() {
     for (nodes, is_accepted) in [(3, true), (7, false)] {
         let mut c = ScriptedCluster::not_started(managed(nodes, "transport: udpu", &[]));
@@ -247,7 +247,7 @@ fn assert_undisturbed(c: &mut ScriptedCluster) {
     assert_eq!([c.holders("ClusterIP"), c.holders("web")], [[1], [1]]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_lease_that_expires_while_all_stand_still_restarts_no_service() {
     for seconds in [10, 13, 70] {
         let mut c = with_group(3, &conf(3, "transport: udpu"));
@@ -257,7 +257,7 @@ fn a_lease_that_expires_while_all_stand_still_restarts_no_service() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_survivor_of_two_may_pause_without_a_restart() {
     let conf = conf(2, "transport: udpu").replace("votequorum\n", "votequorum\ntwo_node: 1\n");
     for (at, length) in [(2, 3), (5, 4), (20, 13)] {
@@ -268,7 +268,7 @@ fn the_survivor_of_two_may_pause_without_a_restart() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_holder_that_was_excluded_does_not_take_its_address_back() {
     let stopped = "<primitive id=\"web\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"><meta_attributes id=\"m\">\
 <nvpair id=\"t\" name=\"target-role\" value=\"Stopped\"/></meta_attributes></primitive>";
@@ -281,7 +281,7 @@ fn a_holder_that_was_excluded_does_not_take_its_address_back() {
     c.verdict().unwrap();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_deleted_service_needs_patience_until_it_has_stopped() {
     let mut c = with_group(3, &conf(3, "transport: udpu"));
     c.environment().job_time = secs(5)..=secs(5);
@@ -292,7 +292,7 @@ fn a_deleted_service_needs_patience_until_it_has_stopped() {
     assert!(!is_patient(c.pass(secs(30))));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_single_long_pause_leaves_leases_brief() {
     for millis in [3_000, 25_000] {
         let mut c = running(managed(3, "transport: udpu", &[]));
@@ -303,7 +303,7 @@ fn a_single_long_pause_leaves_leases_brief() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_suspended_owner_gives_way_when_it_returns() {
     for (nodes, transport, time) in [
         (3, "udpu", 5),
@@ -334,7 +334,7 @@ fn sticky(resource: &str) -> String {
     resource.replace("</primitive>", &format!("{meta}</primitive>"))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_burst_on_narrow_links_outlasts_no_lease() {
     for totem in ["transport: knet", "transport: udpu"] {
         for (senders, len, count) in [

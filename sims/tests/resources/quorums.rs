@@ -137,7 +137,7 @@ fn assert_warns(c: &ScriptedCluster, node: u32, text: &str) {
     assert!(warns, "{warnings:?}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_vote_that_moves_in_a_split_waits_for_the_other_half() {
     let faults: [fn(&mut ScriptedCluster); 5] = [
         |c| _ = c.crash(1),
@@ -160,7 +160,7 @@ fn a_vote_that_moves_in_a_split_waits_for_the_other_half() {
 
 /// The server restarts while the holder can't see that, and the holder's device is paused for less
 /// than its timeout, so that it notices the loss of the server as late as it can.
-#[test]
+#[apply(on_both_engines!)]
 fn a_paused_device_and_a_restarted_server_give_no_second_holder() {
     for phase in 0..8 {
         let mut c = pair_with("ffsplit");
@@ -174,7 +174,7 @@ fn a_paused_device_and_a_restarted_server_give_no_second_holder() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_holder_keeps_its_address_while_the_device_waits_for_the_other_node() {
     let faults: [fn(&mut ScriptedCluster); 3] =
         [|c| power_off(c, 2), |c| _ = c.crash(2), |c| _ = c.freeze(2)];
@@ -190,7 +190,7 @@ fn the_holder_keeps_its_address_while_the_device_waits_for_the_other_node() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_survivor_that_kept_the_vote_waits_one_lease_or_for_fencing() {
     for algorithm in ["ffsplit", "lms"] {
         let mut c = pair_with(algorithm);
@@ -204,7 +204,7 @@ fn a_survivor_that_kept_the_vote_waits_one_lease_or_for_fencing() {
 }
 
 /// Source: `findings/qnetd-lms-two-quorate-sides.sh`.
-#[test]
+#[apply(on_both_engines!)]
 fn a_vote_of_lms_that_came_back_holds_no_lease() {
     let mut c = pair_with("lms");
     c.isolate(&[1]).pause(1, 60 * SECOND).pass(120 * SECOND);
@@ -218,7 +218,7 @@ fn a_vote_of_lms_that_came_back_holds_no_lease() {
     verdict(&mut c).unwrap();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_half_with_the_vote_neither_lengthens_nor_drops_its_lease() {
     for option in [("ringwright-lease", "10min"), ("maintenance-mode", "true")] {
         let mut c = pair_with("ffsplit");
@@ -229,7 +229,7 @@ fn a_half_with_the_vote_neither_lengthens_nor_drops_its_lease() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn of_two_quorate_halves_only_the_first_tie_breaker_holds_leases() {
     // Node 4 remembers another lowest node than node 1, so only node 1 is quorate on their ring.
     for (nodes, holders) in [("1 2", &[1][..]), ("lowest", &[])] {
@@ -247,7 +247,7 @@ fn of_two_quorate_halves_only_the_first_tie_breaker_holds_leases() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_node_takes_over_once_the_holder_is_confirmed_off() {
     let mut c = running(2, "two_node: 1");
     assert_held(c.isolate(&[1]).pass(300 * SECOND));
@@ -258,7 +258,7 @@ fn two_node_takes_over_once_the_holder_is_confirmed_off() {
     assert_eq!(seconds_until_on(&mut c, 2), 0);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_node_hands_over_at_an_orderly_stop() {
     let mut c = running(2, "two_node: 1\nwait_for_all: 0");
     c.leave(1).pass(30 * SECOND).isolate(&[1]);
@@ -268,7 +268,7 @@ fn two_node_hands_over_at_an_orderly_stop() {
     assert_eq!(c.holders("ClusterIP"), [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_node_with_a_fence_device_fences_before_it_takes_over() {
     let mut c = running(2, "two_node: 1");
     c.configure(&format!("{ADDRESS}{FENCE_DEVICE}"));
@@ -277,7 +277,7 @@ fn two_node_with_a_fence_device_fences_before_it_takes_over() {
     assert_eq!(fencings(&c).len(), 1);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn two_node_gives_two_holders_if_the_operator_accepts_that() {
     let mut c = running(2, "two_node: 1");
     let consent = [("ringwright-accept-two-holders", "true")];
@@ -311,7 +311,7 @@ fn assert_never_two_holders(c: &mut ScriptedCluster) {
     assert_eq!(one_holder::check(c.world().history(), c.settings()), Ok(()));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_former_holder_that_changes_to_two_node_waits_for_fencing() {
     let next = conf("", "two_node: 1", &[1, 1]);
     let mut c = split_before_a_reload(&device("ffsplit", "votes: 1"), &next);
@@ -321,7 +321,7 @@ fn a_former_holder_that_changes_to_two_node_waits_for_fencing() {
     assert_never_two_holders(&mut c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_side_that_gives_itself_a_majority_still_waits_for_fencing() {
     let mut c = split_before_a_reload("two_node: 1", &conf("", "", &[1, 2]));
     reload(&mut c, 2);
@@ -329,7 +329,7 @@ fn a_side_that_gives_itself_a_majority_still_waits_for_fencing() {
     assert_never_two_holders(&mut c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_former_holder_and_a_node_without_its_disk_wait_for_the_last_holder() {
     let totem = "failure_detection: patient";
     let mut c = ScriptedCluster::started(settings(totem, "", &[1; 3], 7));

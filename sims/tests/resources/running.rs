@@ -23,7 +23,7 @@ fn assert_same(c: &ScriptedCluster) {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_resource_is_probed_started_and_monitored() {
     let c = running();
     assert_eq!(
@@ -36,7 +36,7 @@ fn a_resource_is_probed_started_and_monitored() {
     assert_same(&c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_service_survives_a_killed_daemon() {
     let mut c = settled(3);
     let service = "<primitive id=\"d\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"/>";
@@ -53,7 +53,7 @@ fn a_service_survives_a_killed_daemon() {
     assert!(!did(c.world(), "stop d"));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_start_moves_the_resource() {
     let mut c = settled(3);
     c.executor(1)
@@ -71,7 +71,7 @@ fn a_failed_start_moves_the_resource() {
     assert_same(&c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failure_expires_in_every_spelling_of_its_timeout() {
     for timeout in ["5", "5s", "5000ms", "PT5S"] {
         let mut c = settled(3);
@@ -100,7 +100,7 @@ fn a_failure_expires_in_every_spelling_of_its_timeout() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_monitor_restarts_the_resource() {
     let mut c = running();
     c.remove_resources(1);
@@ -112,7 +112,7 @@ fn a_failed_monitor_restarts_the_resource() {
     assert_same(&c);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_leaving_node_hands_over_its_resources() {
     let mut c = running();
     c.leave(1);
@@ -123,7 +123,7 @@ fn a_leaving_node_hands_over_its_resources() {
     assert!(!c.world().resource_events(2).any(waited));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_leaving_node_ignores_failures_elsewhere() {
     let mut c = settled(3);
     let failing = "<primitive id=\"liar\" class=\"ocf\" provider=\"test\" type=\"NeverRunning\"><operations>\
@@ -137,7 +137,7 @@ fn a_leaving_node_ignores_failures_elsewhere() {
     assert!(c.within(Duration::from_secs(11), gone));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_change_during_a_transition_is_placed_next() {
     let mut c = settled(3);
     c.request(2, configuration(&[], ADDRESS));
@@ -152,7 +152,7 @@ fn a_change_during_a_transition_is_placed_next() {
 }
 
 /// The stored configuration is from Pacemaker, and would be refused now.
-#[test]
+#[apply(on_both_engines!)]
 fn unsupported_resources_dont_affect_others() {
     let check = "<primitive id=\"check\" class=\"nagios\" type=\"check_http\"/>";
     let bundle = "<bundle id=\"box\"><podman image=\"x\" replicas=\"2\"/></bundle>";
@@ -191,7 +191,7 @@ fn unsupported_resources_dont_affect_others() {
     assert!(c.change(at % 3 + 1, configuration(&[], &more)).is_ok());
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_invalid_option_prevents_no_failover() {
     for (name, value) in [
         ("stonith-enabled", "true"),
@@ -211,7 +211,7 @@ fn an_invalid_option_prevents_no_failover() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_resource_never_found_running_is_retried_with_backoff() {
     let mut c = settled(3);
     let dummy = "<primitive id=\"web\" class=\"ocf\" provider=\"pacemaker\" type=\"Dummy\"><operations>\
@@ -227,7 +227,7 @@ fn a_resource_never_found_running_is_retried_with_backoff() {
 }
 
 /// Changed parameters clear the failure, which must trigger a new plan.
-#[test]
+#[apply(on_both_engines!)]
 fn a_corrected_address_starts_at_once() {
     let mut c = running();
     for id in 1..=3 {
@@ -271,7 +271,7 @@ fn beside_a_slow(operation: &str) -> ScriptedCluster {
     c
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_slow_agent_delays_no_unrelated_address() {
     for operation in ["stop", "start"] {
         let mut c = beside_a_slow(operation);
@@ -291,7 +291,7 @@ fn a_slow_agent_delays_no_unrelated_address() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn all_nodes_can_be_stopped_in_maintenance_mode() {
     let mut c = settled(3);
     let resources = format!("{ADDRESS}{SLOW}");
@@ -311,7 +311,7 @@ fn all_nodes_can_be_stopped_in_maintenance_mode() {
 
 /// A fail count in the configuration can't be cleared. If placement asked for that after a change of parameters, each plan would need
 /// another one.
-#[test]
+#[apply(on_both_engines!)]
 fn fail_count_in_configuration_causes_one_plan() {
     let mut c = settled(3);
     let web = |more: &str| {
@@ -348,7 +348,7 @@ fn fail_count_in_configuration_causes_one_plan() {
 }
 
 /// The start may take for ever, and is unrelated to the resources of the leaving node.
-#[test]
+#[apply(on_both_engines!)]
 fn a_leaving_node_ignores_slow_starts_elsewhere() {
     let mut c = settled(3);
     let slow = Duration::from_mins(1);
@@ -365,7 +365,7 @@ fn a_leaving_node_ignores_slow_starts_elsewhere() {
 }
 
 /// Agents set attributes while they stop: `crm_master -D`.
-#[test]
+#[apply(on_both_engines!)]
 fn a_leaving_node_accepts_changes() {
     let mut c = running();
     let slow = Duration::from_secs(3);
@@ -383,7 +383,7 @@ fn a_leaving_node_accepts_changes() {
     c.until("placed", |c| c.holders("ClusterIP") == [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cleanup_unblocks_a_leaving_node() {
     for nodes in [1, 3] {
         let mut c = settled(nodes);
@@ -410,7 +410,7 @@ fn a_cleanup_unblocks_a_leaving_node() {
 }
 
 /// Some agents set attributes in each `notify`. Each change triggers a new plan, which starts with a notification again.
-#[test]
+#[apply(on_both_engines!)]
 fn attributes_set_in_notifications_delay_no_action() {
     for slow in [Duration::ZERO, Duration::from_secs(2)] {
         let mut c = settled(3);
@@ -447,7 +447,7 @@ pub(super) fn unplug(c: &mut ScriptedCluster, node: u32, interfaces: Option<&str
     c.change(node, change).unwrap();
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_address_leaves_an_unplugged_interface() {
     let mut c = settled(3);
     let floating = "<instance_attributes id=\"a\"><nvpair id=\"b\" name=\"ip\" value=\"192.168.56.56\"/></instance_attributes>\
@@ -543,7 +543,7 @@ fn with_a_primary(address: &str) -> ScriptedCluster {
 }
 
 /// The first plan after a cut would otherwise move healthy resources according to old scores.
-#[test]
+#[apply(on_both_engines!)]
 fn a_rejoining_node_brings_its_attributes() {
     let mut c = with_a_primary("");
     c.isolate(&[3]);
@@ -557,7 +557,7 @@ fn a_rejoining_node_brings_its_attributes() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_slow_promotion_delays_no_unrelated_address() {
     let mut c = with_a_primary(ADDRESS);
     let home = c.world().holders("ClusterIP")[0];

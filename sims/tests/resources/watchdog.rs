@@ -52,7 +52,7 @@ fn until_moved(c: &mut ScriptedCluster) -> Duration {
     c.until("moved", |c| c.holders("web").iter().any(|id| *id != 1))
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_host_that_is_cut_off_stops_its_service_and_lives() {
     let mut c = cluster(3, 1, 3);
     let waited = until_moved(c.isolate(&[1]));
@@ -62,7 +62,7 @@ fn a_host_that_is_cut_off_stops_its_service_and_lives() {
     assert_eq!(c.manager(1).warnings(), [""; 0]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_keeps_crashing_does_not_delay_the_wait_for_a_reset() {
     let mut c = cluster(5, 1, 5);
     c.isolate(&[1]);
@@ -72,7 +72,7 @@ fn a_node_that_keeps_crashing_does_not_delay_the_wait_for_a_reset() {
     assert_eq!(c.holders("web"), [2]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_host_that_keeps_its_service_is_reset_first() {
     let faults: [fn(&mut ScriptedCluster); 4] = [
         |c| _ = c.crash(1),
@@ -106,7 +106,7 @@ fn a_host_that_keeps_its_service_is_reset_first() {
 }
 
 /// The checker notices what a watchdog prevents.
-#[test]
+#[apply(on_both_engines!)]
 #[should_panic(expected = "one_holder")]
 fn a_watchdog_that_fires_late_lets_a_service_run_twice() {
     let mut c = cluster(3, 2, 3);
@@ -114,7 +114,7 @@ fn a_watchdog_that_fires_late_lets_a_service_run_twice() {
     until_moved(c.crash(1));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn an_outage_of_the_whole_network_resets_nobody() {
     for outage in [1, 3, 8, 14, 40] {
         let mut c = cluster(3, outage, 3);
@@ -126,7 +126,7 @@ fn an_outage_of_the_whole_network_resets_nobody() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_restart_or_an_orderly_stop_resets_nobody() {
     let mut c = cluster(3, 3, 3);
     restart(c.crash(1), 1);
@@ -139,7 +139,7 @@ fn a_restart_or_an_orderly_stop_resets_nobody() {
 }
 
 /// The node's host goes on running the service, so the others must not assume that its watchdog has reset it.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_leaves_in_maintenance_withdraws_its_promise() {
     let mut c = cluster(3, 4, 3);
     c.change(
@@ -155,7 +155,7 @@ fn a_node_that_leaves_in_maintenance_withdraws_its_promise() {
     assert!(why.contains("it has no armed watchdog"), "{why}");
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_without_a_watchdog_is_not_taken_for_reset() {
     let mut c = cluster(3, 5, 2);
     assert!(c.manager(1).warnings()[0].starts_with("node3 has no armed watchdog"));
@@ -164,7 +164,7 @@ fn a_node_without_a_watchdog_is_not_taken_for_reset() {
 }
 
 /// After their restart, the others no longer know that the node has no watchdog.
-#[test]
+#[apply(on_both_engines!)]
 fn a_node_that_was_never_seen_is_not_taken_for_reset() {
     let mut c = cluster(3, 5, 0);
     c.crash(1).crash(2).crash(3);
@@ -174,7 +174,7 @@ fn a_node_that_was_never_seen_is_not_taken_for_reset() {
     assert_eq!(c.holders("web"), [1]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_failed_stop_or_a_request_resets_an_online_node() {
     let mut c = cluster(3, 6, 3);
     let (node, name, value) = ("node3".into(), "terminate".into(), Some("true".into()));
@@ -191,7 +191,7 @@ fn a_failed_stop_or_a_request_resets_an_online_node() {
     assert_eq!(resets(&c), [3, 1]);
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn watchdogs_take_over_from_a_device_that_fails() {
     let mut c = cluster(3, 7, 3);
     c.change(
@@ -206,7 +206,7 @@ fn watchdogs_take_over_from_a_device_that_fails() {
     until_moved(c.pass(seconds(2)).crash(1));
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn the_option_needs_partitions_that_stop_their_services() {
     let refused = cluster(3, 8, 3).change(
         1,
@@ -260,7 +260,7 @@ fn operate(c: &mut ScriptedCluster, rng: &mut Rng) {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn no_schedule_runs_a_service_twice() {
     let mut all_resets = 0;
     for seed in crate::seeds::selected(SCHEDULES) {

@@ -135,5 +135,4 @@ pub(crate) fn evaluate(question: &Question, case: &Case) -> (Run, RunEffect) {
 
 fn run(case: &Case) -> Run {
     case.run::<Step>()
-        .expect("the fast engine runs every script")
 }

@@ -203,6 +203,7 @@ impl<T: Transport> Driver<T> {
             clock,
             setup: Some(setup),
             node: None,
+            node_slot: host::simulated().and_then(|machine| machine.node_slot()),
             alarm: match &network {
                 Network::Udp(transport) => transport.alarm(),
                 Network::Knet(_) => Alarm::kernel(),

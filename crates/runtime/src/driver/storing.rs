@@ -105,16 +105,22 @@ impl<T: Transport> Driver<T> {
         self.saver.next = Some(stable);
         let (mut failure, mut waiting) = (None, Vec::new());
         while !self.saver.is_done() {
-            let control = tokio::select! {
+            self.swap_with_slot();
+            let wakeup = tokio::select! {
                 biased;
-                result = self.saver.attempt(&self.store) => {
+                result = self.saver.attempt(&self.store) => Ok(result),
+                control = self.inbox.control.recv(), if failure.is_some() => Err(control),
+            };
+            self.swap_with_slot();
+            let control = match wakeup {
+                Ok(result) => {
                     failure = result.err().map(Arc::new);
                     match &failure {
                         Some(_) if self.leaving || !self.has_handles => None,
                         _ => continue,
                     }
                 }
-                control = self.inbox.control.recv(), if failure.is_some() => control,
+                Err(control) => control,
             };
             match (control, &failure) {
                 (Some(Control::Leave) | None, Some(why)) => {

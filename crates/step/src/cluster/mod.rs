@@ -19,6 +19,7 @@ use crate::narrate::{Detail, story};
 use crate::script::{Link, QdeviceChange, Script, ScriptCommand, Store};
 use crate::settings::Settings;
 use crate::step::Step;
+use crate::step::hosted::TICK;
 use crate::world::World;
 
 /// The group that every node's process 1 joins when it starts.
@@ -34,9 +35,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// If a wait times out, the cluster panics with all events so far. When it is dropped, it checks all [`SAFETY`](crate::check::SAFETY)
 /// properties. Inside `ringwright_sims::seeds`, a failure also prints the command line that replays it.
 #[derive(Debug)]
-pub struct ScriptedCluster<W: World = Step> {
+pub struct ScriptedCluster {
     /// The simulation engine.
-    world: W,
+    world: Step,
     /// The settings from which the engine was created.
     settings: Settings,
     /// The rest of the script given to [`Self::play`], with absolute times.
@@ -46,13 +47,13 @@ pub struct ScriptedCluster<W: World = Step> {
 }
 
 impl ScriptedCluster {
-    /// Creates a cluster of `nodes` nodes on the fast engine, all just started.
+    /// Creates a cluster of `nodes` nodes, all just started.
     #[must_use]
     pub fn new(nodes: u32) -> Self {
         Self::started(Settings::new(nodes, 7))
     }
 
-    /// Creates a cluster on the fast engine, with all nodes just started.
+    /// Creates a cluster with all nodes just started.
     #[must_use]
     pub fn started(settings: Settings) -> Self {
         let mut cluster = Self::not_started(settings);
@@ -84,18 +85,16 @@ impl ScriptedCluster {
         self.world.set_clock_back(NodeId(node), time);
         self.heal().resume(node)
     }
-}
 
-impl<W: World> ScriptedCluster<W> {
     /// Creates a cluster with no node running.
     #[must_use]
     pub fn not_started(settings: Settings) -> Self {
-        Self::over(W::new(&settings), settings)
+        Self::over(Step::new(&settings), settings)
     }
 
     /// Creates a cluster with no node running in this world, which must have the same settings.
     #[must_use]
-    pub fn over(world: W, settings: Settings) -> Self {
+    pub fn over(world: Step, settings: Settings) -> Self {
         Self {
             world,
             settings,
@@ -106,7 +105,7 @@ impl<W: World> ScriptedCluster<W> {
 
     /// The underlying world.
     #[must_use]
-    pub fn world(&self) -> &W {
+    pub fn world(&self) -> &Step {
         &self.world
     }
 
@@ -296,8 +295,9 @@ impl<W: World> ScriptedCluster<W> {
     ///
     /// # Panics
     /// Panics with the story so far if the condition doesn't hold within two minutes.
-    pub fn until(&mut self, what: &str, holds: impl Fn(&W) -> bool) -> Duration {
+    pub fn until(&mut self, what: &str, holds: impl Fn(&Step) -> bool) -> Duration {
         let from = self.now();
+        self.await_nodes();
         while !holds(&self.world) {
             self.expect(self.now().since(from) < TIME_LIMIT, what);
             self.pass(POLL_INTERVAL);
@@ -305,9 +305,19 @@ impl<W: World> ScriptedCluster<W> {
         self.now().since(from)
     }
 
+    /// Lets event loops that have just started create their nodes, which a condition may inspect.
+    fn await_nodes(&mut self) {
+        let is_missing =
+            |node| self.world.status(node).is_some() && self.world.node(node).is_none();
+        if self.settings.ids().into_iter().any(is_missing) {
+            self.pass(TICK * 2);
+        }
+    }
+
     /// Runs until a condition holds, but no longer than `time`. Returns true if it holds.
-    pub fn within(&mut self, time: Duration, holds: impl Fn(&W) -> bool) -> bool {
+    pub fn within(&mut self, time: Duration, holds: impl Fn(&Step) -> bool) -> bool {
         let end = self.now() + time;
+        self.await_nodes();
         while !holds(&self.world) {
             if !self.step(end) {
                 return holds(&self.world);
@@ -383,7 +393,7 @@ impl<W: World> ScriptedCluster<W> {
     }
 }
 
-impl<W: World> Drop for ScriptedCluster<W> {
+impl Drop for ScriptedCluster {
     fn drop(&mut self) {
         if self.is_checked || std::thread::panicking() {
             return;

@@ -1,5 +1,5 @@
 //! The methods of [`ScriptedCluster`] for tests of the resource manager: configuring resources, finding their holders, and tampering with
-//! them. They only exist on the [`Step`] engine.
+//! them.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::ScriptedCluster;
 use crate::host::Kernel;
-use crate::step::{Environment, Executor, Step};
+use crate::step::{Environment, Executor};
 
 /// Maximum time to wait for the answer to a change.
 const ANSWER_TIMEOUT: Duration = Duration::from_mins(5);
@@ -21,7 +21,7 @@ const CIB_START: &str = concat!(
 /// The rest of an empty configuration, from `</resources>` on.
 const CIB_END: &str = "</resources><constraints/></configuration><status/></cib>";
 
-impl ScriptedCluster<Step> {
+impl ScriptedCluster {
     /// Configures the cluster, and waits until every member has stored the configuration. `xml` is a whole `cib`, or only the
     /// content of its `resources`.
     ///
@@ -71,7 +71,7 @@ impl ScriptedCluster<Step> {
         answer.unwrap_or_else(|| panic!("node {at} doesn't answer a change"))
     }
 
-    /// Requests a change at a node. [`Step::answer`] returns the answer to the request with the returned id.
+    /// Requests a change at a node. [`Step::answer`](crate::Step::answer) returns the answer to the request with the returned id.
     pub fn request(&mut self, at: u32, change: Change) -> u64 {
         self.world
             .request(NodeId(at), |id| Input::Change { id, change })

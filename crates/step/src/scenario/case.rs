@@ -20,7 +20,7 @@ use crate::script::{Script, text};
 use crate::settings::Settings;
 use crate::setup::Setup;
 use crate::timeline::{Outcome, Timeline};
-use crate::world::{Unsupported, World};
+use crate::world::World;
 
 /// The choice of a simulation engine at run time, as with the option `--engine`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -150,8 +150,7 @@ impl Case {
     }
 
     /// Runs the case and checks the history.
-    pub fn run<W: World>(&self) -> Result<Run, Unsupported> {
-        W::supports(&self.settings, &self.script)?;
+    pub fn run<W: World>(&self) -> Run {
         let mut world = W::new(&self.settings);
         for (at, command) in &self.script {
             run_until(&mut world, *at);
@@ -164,14 +163,14 @@ impl Case {
             .expectations
             .iter()
             .filter_map(|wanted| wanted.check(&timeline).err());
-        Ok(Run {
+        Run {
             outcome: timeline.outcome(),
             seen: timeline.outcome_at(self.observation_time().as_nanos() / 1000),
             unmet: unmet.collect(),
             violation: check::safety(history, &self.settings).err(),
             digest: history.digest,
             timeline,
-        })
+        }
     }
 
     /// Returns the implementation that the machines run, if they all run the same one.

@@ -8,7 +8,7 @@
 //! use ringwright_step::{Step, Implementation};
 //!
 //! let cut = scenario::find("cut").unwrap();
-//! let run = cut.case(7, &Options::new(Implementation::Corosync2_4_3)).run::<Step>().unwrap();
+//! let run = cut.case(7, &Options::new(Implementation::Corosync2_4_3)).run::<Step>();
 //! assert_eq!(run.unmet, Vec::<String>::new());
 //! assert_eq!(run.outcome.to_string(), "1:{1,2,3}Q 2:{1,2,3}Q 3:{1,2,3}Q");
 //! ```

@@ -1,6 +1,6 @@
 //! The lifecycle of a simulated daemon on the `Step` engine: start, search for its address, pause, reload, graceful leave and crash.
 //!
-//! The script commands for a node's process end up here. The module `turmoil::daemon` does the same for the other engine.
+//! The script commands for a node's process end up here.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -10,11 +10,12 @@ use ringwright_totem::{Input, LinkHint, NodeId, Stable};
 
 use super::Step;
 use super::host::{Daemon, LATE_MAX, Running};
+use super::hosted::{Order, UnsyncedWrites};
 use super::links::own_links;
 use crate::history::RecordKind;
 use crate::host::{Bound, Exit};
 use crate::implementation::{Implementation, InterfacePoll, Libknet, PollOutcome};
-use crate::script::{QdeviceChange, Store};
+use crate::script::{QdeviceChange, ScriptCommand, Store};
 use crate::settings;
 use crate::start::{Boot, Start};
 
@@ -35,6 +36,9 @@ impl Step {
         }
         let incarnation = host.incarnation;
         host.daemon = Daemon::Loads(now + late);
+        if store == Store::Lost {
+            self.order(id, Order::WipeDisk);
+        }
         self.history
             .record(now, incarnation, RecordKind::Started(store));
         if late.is_zero() {
@@ -73,6 +77,14 @@ impl Step {
 
     /// Creates the node and its links, and binds its sockets. The daemon exits with status 8 if the configuration is rejected.
     fn launch(&mut self, id: NodeId, boot: Boot) {
+        let interface_poll = boot
+            .implementation
+            .falls_back_to_loopback()
+            .then(|| self.new_interface_poll(&boot, true));
+        if self.loops.as_ref().is_some_and(|loops| loops.hosts(&boot)) {
+            self.launch_loop(id, boot, interface_poll);
+            return self.change_qdevice(id, QdeviceChange::Start);
+        }
         let (now, seed) = (self.now, self.rng.bits());
         let mut stable = self.host(id).stable;
         // A node's very first process has no ring ids to repeat. It starts from 0 here, so that
@@ -80,10 +92,6 @@ impl Step {
         if self.host(id).incarnation.number > 0 {
             stable = stable.or_random_ring_seq(seed);
         }
-        let interface_poll = boot
-            .implementation
-            .falls_back_to_loopback()
-            .then(|| self.new_interface_poll(&boot, true));
         let address = boot.address();
         let Boot {
             config,
@@ -131,9 +139,28 @@ impl Step {
 
     /// Ends a daemon, if it is running.
     pub(super) fn end(&mut self, id: NodeId, how: RecordKind) {
+        // A crash counts as a power failure for the disk, which is the harder case.
+        let is_durable = how != RecordKind::Crashed || self.host(id).crash_at_store == Some(true);
+        let writes = if is_durable {
+            UnsyncedWrites::Flushed
+        } else {
+            UnsyncedWrites::AtRisk
+        };
+        self.end_with(id, how, writes);
+    }
+
+    /// Kills a daemon's process as SIGKILL does. Unlike the command `crash`, this keeps what the
+    /// process has written without a sync.
+    pub fn kill(&mut self, id: NodeId) {
+        self.record_command(&ScriptCommand::Crash(id));
+        self.end_with(id, RecordKind::Crashed, UnsyncedWrites::Cached);
+    }
+
+    fn end_with(&mut self, id: NodeId, how: RecordKind, writes: UnsyncedWrites) {
         if self.host(id).is_off() {
             return;
         }
+        self.order(id, Order::End(writes));
         let is_orderly = matches!(how, RecordKind::Left);
         self.record_event(id, how);
         self.host(id).end();
@@ -170,6 +197,8 @@ impl Step {
     pub(super) fn leave(&mut self, id: NodeId) {
         if self.host(id).responsive_node().is_some() {
             self.handle_input(id, ringwright_node::Input::Shutdown);
+        } else if self.host(id).has_responsive_loop() {
+            self.input(id, Input::Leave);
         } else if !self.host(id).paused {
             // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
             self.end(id, RecordKind::Left);
@@ -189,6 +218,9 @@ impl Step {
             Start::Waits if implementation == Implementation::Ringwright => return self.leave(id),
             _ => return,
         };
+        if self.host(id).is_hosted() {
+            return self.reconfigure_loop(id, boot);
+        }
         let Boot {
             config,
             sockets,
@@ -213,6 +245,10 @@ impl Step {
     }
 
     pub(crate) fn set_clock_back(&mut self, id: NodeId, time: Duration) {
+        assert!(
+            self.loops.is_none(),
+            "the clock of an event loop can't stop"
+        );
         self.host(id).clock.subtract_suspension(time);
     }
 
@@ -232,6 +268,7 @@ impl Step {
             host.paused = true;
             let incarnation = host.incarnation;
             self.history.record(now, incarnation, RecordKind::Paused);
+            self.update_loop(node);
         }
     }
 
@@ -257,6 +294,10 @@ impl Step {
             self.flights.push(now, flight);
         }
         self.on_interface(node);
+        // An event loop finds its timers and its datagrams by itself.
+        if self.host(node).is_hosted() {
+            return self.catch_up(node);
+        }
         // The results of agents that finished during the pause may be handled before or after the timers and datagrams.
         if self.resources.has_deferred() && self.rng.chance(500) {
             self.catch_up(node);
@@ -275,6 +316,7 @@ impl Step {
 
     /// Tells a ringwright daemon that its interface has changed, as the kernel would. corosync isn't told, and has to poll.
     pub(super) fn on_interface(&mut self, id: NodeId) {
+        self.update_loop(id);
         if self.host(id).paused {
             return;
         }
@@ -351,5 +393,6 @@ impl Step {
             },
             PollOutcome::Aborts => self.end(id, RecordKind::Ended(Exit::Signal(6))),
         }
+        self.update_loop(id);
     }
 }

@@ -11,6 +11,7 @@ use ringwright_map::VecMap;
 use ringwright_totem::{DeviceCall, DeviceName, Event, Input, Instant, NodeId, QuorumCall};
 
 use super::Step;
+use super::host::StepHost;
 use crate::device::{Client, Options, Reply, Request, Ring, Server, Wire};
 use crate::script::QdeviceChange;
 use crate::setup::{Machine, Setup};
@@ -110,7 +111,8 @@ impl Step {
     /// Changes a machine's `corosync-qdevice` or its link.
     pub(super) fn change_qdevice(&mut self, id: NodeId, change: QdeviceChange) {
         self.wake_devices();
-        let (now, has_node) = (self.now, self.node(id).is_some());
+        let now = self.now;
+        let has_node = self.hosts.get(&id).is_some_and(StepHost::is_launched);
         let Some(qdevice) = self.qdevice(id) else {
             return;
         };

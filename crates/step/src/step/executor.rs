@@ -14,6 +14,8 @@ use crate::host::Kernel;
 pub struct Executor {
     /// The cluster configuration (CIB) that is stored on the disk.
     pub base: Option<StoredCib>,
+    /// The configuration that the node has stored last.
+    pub(super) written: Option<StoredCib>,
     /// True while the disk is full. A new configuration is only stored once this is false again.
     pub full: bool,
     /// Wrong results for agents to report: the next action with the operation returns the exit code. Each entry is used once.
@@ -40,6 +42,12 @@ impl Executor {
         self.actions
             .push(format!("{operation} {}", action.resource));
         self.kernel.begin(action);
+    }
+
+    /// Returns `base` if it isn't what the node has stored, because a test has changed it.
+    #[expect(clippy::option_option, reason = "a test may also delete the file")]
+    pub(super) fn replaced_config(&self) -> Option<Option<StoredCib>> {
+        (self.base != self.written).then(|| self.base.clone())
     }
 
     /// Returns the revocation nonce that the machine's kernel accepts.

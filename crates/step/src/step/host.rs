@@ -38,6 +38,17 @@ pub(super) enum Daemon {
     SendOnly(Box<Boot>, InterfacePoll),
     /// The daemon is running.
     Runs(Box<Running>),
+    /// The daemon is running the production event loop.
+    Hosted(Box<Hosted>),
+}
+
+/// A daemon whose node belongs to an event loop.
+#[derive(Debug)]
+pub(super) struct Hosted {
+    /// The node, which the loop lends out between ticks; `None` until the loop has created it.
+    pub(super) node: Option<Node>,
+    /// The interface poll of implementations that fall back to 127.0.0.1.
+    pub(super) interface_poll: Option<InterfacePoll>,
 }
 
 /// A daemon that has started its node.
@@ -114,12 +125,13 @@ impl Running {
             .as_ref()
             .is_some_and(InterfacePoll::is_send_only)
     }
+}
 
-    /// Returns true if the node is alone or has no operational ring. Only then does corosync 2.x poll its interface.
-    fn is_searching(&self) -> bool {
-        let ring = self.node.stack().engine().ring();
-        ring.phase() != PhaseName::Operational || ring.members().len() <= 1
-    }
+/// Returns true if a node is alone or has no operational ring. Only then does corosync 2.x poll its
+/// interface.
+fn is_searching(node: Option<&Stack>) -> bool {
+    node.map(|node| node.engine().ring())
+        .is_none_or(|ring| ring.phase() != PhaseName::Operational || ring.members().len() <= 1)
 }
 
 impl StepHost {
@@ -158,7 +170,31 @@ impl StepHost {
 
     /// Returns the node, if it was started.
     pub(super) fn node(&self) -> Option<&Stack> {
-        Some(self.running()?.node.stack())
+        match &self.daemon {
+            Daemon::Runs(running) => Some(running.node.stack()),
+            Daemon::Hosted(hosted) => hosted.node.as_ref().map(Node::stack),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the daemon has started its node, or the event loop that is about to.
+    pub(super) fn is_launched(&self) -> bool {
+        matches!(self.daemon, Daemon::Runs(_) | Daemon::Hosted(_))
+    }
+
+    pub(super) fn is_hosted(&self) -> bool {
+        matches!(self.daemon, Daemon::Hosted(_))
+    }
+
+    /// Returns true if the daemon has an event loop, and has fallen back to 127.0.0.1.
+    pub(super) fn is_send_only(&self) -> bool {
+        matches!(&self.daemon, Daemon::Hosted(hosted)
+            if hosted.interface_poll.as_ref().is_some_and(InterfacePoll::is_send_only))
+    }
+
+    /// Returns true if the daemon has an event loop that handles inputs.
+    pub(super) fn has_responsive_loop(&self) -> bool {
+        self.is_hosted() && !self.paused && !self.is_send_only()
     }
 
     /// Returns the daemon, if it has started its node.
@@ -183,6 +219,7 @@ impl StepHost {
         match &mut self.daemon {
             Daemon::SendOnly(_, interface_poll) => Some(interface_poll),
             Daemon::Runs(running) => running.interface_poll.as_mut(),
+            Daemon::Hosted(hosted) => hosted.interface_poll.as_mut(),
             _ => None,
         }
     }
@@ -212,6 +249,11 @@ impl StepHost {
             Daemon::SendOnly(_, interface_poll) => {
                 Some((interface_poll.deadline(now, true)?, HostAction::Poll))
             }
+            Daemon::Hosted(hosted) => {
+                let poll = hosted.interface_poll.as_ref()?;
+                let at = poll.deadline(now, is_searching(self.node()))?;
+                Some((at, HostAction::Poll))
+            }
             Daemon::Runs(running) => {
                 let timeout = running
                     .node
@@ -223,7 +265,7 @@ impl StepHost {
                     (at.max(now), HostAction::Timeout)
                 });
                 let poll = running.interface_poll.as_ref();
-                let poll = poll.and_then(|poll| poll.deadline(now, running.is_searching()));
+                let poll = poll.and_then(|poll| poll.deadline(now, is_searching(self.node())));
                 let poll = poll.map(|at| (at, HostAction::Poll));
                 let links = match &running.libknet {
                     Some(libknet) => libknet.poll_timeout(self.clock.local(now)),

@@ -78,7 +78,8 @@ impl Step {
 
     /// Returns true if all running nodes are in a ring, and only its token is in flight.
     fn is_idle(&self) -> bool {
-        self.settings.managers.is_empty()
+        self.loops.is_none()
+            && self.settings.managers.is_empty()
             && self.devices.is_none()
             && self.triggers.is_empty()
             && self.network.is_steady()

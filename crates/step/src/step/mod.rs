@@ -2,7 +2,8 @@
 //!
 //! Each step jumps to the earliest of three things: a packet's arrival, the end of a resource agent's job, or a host's timer. The engine
 //! passes that to the node as an input, and carries out the node's outputs. The submodules model the rest of a machine: the daemon's
-//! lifecycle, knet, the disk, resource agents, fence devices and watchdogs.
+//! lifecycle, knet, the disk, resource agents, fence devices and watchdogs. With [`hosted`], the
+//! same machines run the production event loop.
 
 mod announcements;
 mod coordinating;
@@ -13,6 +14,7 @@ mod environment;
 mod executor;
 mod fencing;
 mod host;
+pub mod hosted;
 mod idle;
 mod links;
 mod managers;
@@ -38,18 +40,22 @@ use crate::host::{
     Arrival, Clock, FlightKind, Losses, Network, PacketInFlight, PacketsInFlight, Processors,
     Traffic,
 };
-use crate::script::{QdeviceChange, Script, ScriptCommand, group_name, phase_entered};
+use crate::script::{QdeviceChange, ScriptCommand, group_name, phase_entered};
 use crate::settings::Settings;
-use crate::world::{Status, Unsupported, World};
+use crate::world::{Status, World};
 pub use environment::{Call, Environment};
 pub use executor::Executor;
 use host::{HostAction, StepHost};
+use hosted::{EventLoops, Loops, Order};
 use idle::LastChange;
 use links::ReceivedDatagram;
 use resources::Resources;
 
 /// The maximum number of steps at one instant; a node that exceeds it is considered stuck in a loop.
 const STEPS_AT_ONCE_MAX: u32 = 100_000;
+
+/// How many bytes of a refused datagram its ICMP error quotes, at least.
+const QUOTED_LEN: usize = 16;
 
 /// A simulated cluster on the fast engine.
 #[derive(Debug)]
@@ -86,54 +92,17 @@ pub struct Step {
     longest_timer: Duration,
     /// The outputs of replicas, leaders and shards that the caller hasn't taken yet, each with its node.
     coordinated: Vec<(NodeId, coordination::Output)>,
+    /// The daemons' event loops; `None` if the engine drives the sans-IO nodes itself.
+    loops: Option<Loops>,
 }
 
 impl World for Step {
     const NAME: &'static str = "step";
 
     fn new(settings: &Settings) -> Self {
-        let mut rng = Rng::new(settings.seed);
-        let host = |node| {
-            let machine = settings
-                .setup
-                .as_ref()
-                .map(|setup| setup.machines[&node].clone());
-            let incarnation = Incarnation { node, number: 0 };
-            (
-                node,
-                StepHost::new(incarnation, machine, settings.sync_time),
-            )
-        };
-        let mut network = settings.network(rng.bits());
-        network.processors = Processors::new(settings.processor);
-        let mut hosts: VecMap<_, _> = settings.ids().into_iter().map(host).collect();
-        if settings.clock_error > 0 {
-            let most = i64::from(settings.clock_error);
-            for host in hosts.values_mut() {
-                let rate = rng.below(2 * u64::from(settings.clock_error) + 1);
-                host.clock = Clock::new(i64::try_from(rate).unwrap_or(0) - most);
-            }
-        }
-        Self {
-            settings: settings.clone(),
-            now: Instant::ZERO,
-            hosts,
-            network,
-            flights: PacketsInFlight::default(),
-            next_actions: BTreeSet::new(),
-            touched: Vec::new(),
-            history: History::default(),
-            resources: Resources::new(settings.ids()),
-            devices: settings
-                .setup
-                .as_ref()
-                .and_then(device::Devices::from_setup),
-            rng,
-            triggers: Vec::new(),
-            steps_at_once: 0,
-            last_change: LastChange::default(),
-            longest_timer: Duration::ZERO,
-            coordinated: Vec::new(),
+        match hosted::loops_of_thread() {
+            Some(loops) => Self::with_event_loops(settings, |seed| loops(settings, seed)),
+            None => Self::create(settings, Rng::new(settings.seed), None),
         }
     }
 
@@ -149,8 +118,9 @@ impl World for Step {
             ScriptCommand::Crash(node) => self.end(*node, RecordKind::Crashed),
             ScriptCommand::CrashAtStore { node, durable } => {
                 let host = self.hosts.get_mut(node);
-                if let Some(host) = host.filter(|host| host.node().is_some()) {
+                if let Some(host) = host.filter(|host| host.is_launched()) {
                     host.crash_at_store = Some(*durable);
+                    self.update_loop(*node);
                 }
             }
             ScriptCommand::When { node, phase, then } => {
@@ -162,11 +132,11 @@ impl World for Step {
             ScriptCommand::Pause(node) => self.pause(*node),
             ScriptCommand::Stall(node) => self.stall(*node),
             ScriptCommand::Resume(node) => self.resume(*node),
-            ScriptCommand::Disk { node, sync_time } => self.host(*node).sync_time = *sync_time,
-            ScriptCommand::Inject { to, bytes } => {
-                let (path, bytes) = (None, bytes.clone());
-                self.receive(*to, ReceivedDatagram { path, bytes });
+            ScriptCommand::Disk { node, sync_time } => {
+                self.host(*node).sync_time = *sync_time;
+                self.update_loop(*node);
             }
+            ScriptCommand::Inject { to, bytes } => self.inject(*to, bytes.clone()),
             ScriptCommand::Join { node, pid, group } => {
                 let (pid, group) = (*pid, group_name(group));
                 self.input(*node, Input::JoinGroup { pid, group });
@@ -223,7 +193,9 @@ impl World for Step {
     }
 
     fn status(&self, node: NodeId) -> Option<Status> {
-        self.node(node).map(Status::of)
+        let host = self.hosts.get(&node)?;
+        let status = host.node().map(Status::of);
+        status.or_else(|| host.is_hosted().then(Status::starting))
     }
 
     fn history(&self) -> &History {
@@ -233,13 +205,66 @@ impl World for Step {
     fn losses(&self) -> Losses {
         self.network.losses().clone()
     }
-
-    fn supports(_: &Settings, _: &Script) -> Result<(), Unsupported> {
-        Ok(())
-    }
 }
 
 impl Step {
+    /// Creates an engine whose daemons run in the event loops that `loops` creates from a seed.
+    pub fn with_event_loops(
+        settings: &Settings,
+        loops: impl FnOnce(u64) -> Box<dyn EventLoops>,
+    ) -> Self {
+        let mut rng = Rng::new(settings.seed);
+        let loops = Loops::new(loops(rng.bits()), settings);
+        Self::create(settings, rng, Some(loops))
+    }
+
+    fn create(settings: &Settings, mut rng: Rng, loops: Option<Loops>) -> Self {
+        let host = |node| {
+            let machine = settings
+                .setup
+                .as_ref()
+                .map(|setup| setup.machines[&node].clone());
+            let incarnation = Incarnation { node, number: 0 };
+            (
+                node,
+                StepHost::new(incarnation, machine, settings.sync_time),
+            )
+        };
+        let mut network = settings.network(rng.bits());
+        network.processors = Processors::new(settings.processor);
+        let mut hosts: VecMap<_, _> = settings.ids().into_iter().map(host).collect();
+        // An event loop has a wrong clock of its own, and reports its leases in the engine's time.
+        if settings.clock_error > 0 && loops.is_none() {
+            let most = i64::from(settings.clock_error);
+            for host in hosts.values_mut() {
+                let rate = rng.below(2 * u64::from(settings.clock_error) + 1);
+                host.clock = Clock::new(i64::try_from(rate).unwrap_or(0) - most);
+            }
+        }
+        Self {
+            settings: settings.clone(),
+            now: Instant::ZERO,
+            hosts,
+            network,
+            flights: PacketsInFlight::default(),
+            next_actions: BTreeSet::new(),
+            touched: Vec::new(),
+            history: History::default(),
+            resources: Resources::new(settings.ids()),
+            devices: settings
+                .setup
+                .as_ref()
+                .and_then(device::Devices::from_setup),
+            rng,
+            triggers: Vec::new(),
+            steps_at_once: 0,
+            last_change: LastChange::default(),
+            longest_timer: Duration::ZERO,
+            coordinated: Vec::new(),
+            loops,
+        }
+    }
+
     /// Returns a running node for inspection.
     #[must_use]
     pub fn node(&self, node: NodeId) -> Option<&Stack> {
@@ -293,7 +318,10 @@ impl Step {
         let job = self.resources.next();
         let core = self.network.processors.next_free_core().max(self.now);
         let device = self.devices.as_ref().and_then(|devices| devices.next);
-        let next = [arrival, job, device, due.map(|(at, _, _)| at.max(core))];
+        let action = due.map(|(at, _, _)| at.max(core));
+        // The tick at the limit covers the time after it, so it follows the caller's next command.
+        let tick = self.loops.as_ref().map(|loops| loops.next_tick);
+        let next = [arrival, job, device, action, tick.filter(|at| *at < limit)];
         let until = |skipped| Instant::ZERO + limit.since(Instant::ZERO + skipped);
         // Skipping idle time moves the limit closer in the engine's time, so it is converted twice.
         self.skip_idle(until(self.history.skipped));
@@ -312,8 +340,10 @@ impl Step {
             self.finish_job();
         } else if device == Some(next) {
             self.run_devices();
-        } else if let Some((_, node, due)) = due {
+        } else if let Some((_, node, due)) = due.filter(|_| action == Some(next)) {
             self.handle_action(node, due);
+        } else {
+            self.tick();
         }
         true
     }
@@ -390,11 +420,10 @@ impl Step {
         self.network.heal();
         for node in self.settings.ids() {
             self.change_qdevice(node, QdeviceChange::Mend);
+            self.host(node).crash_at_store = None;
+            self.update_loop(node);
         }
         self.triggers.clear();
-        self.hosts
-            .values_mut()
-            .for_each(|host| host.crash_at_store = None);
     }
 
     fn record_command(&mut self, command: &ScriptCommand) {
@@ -417,7 +446,9 @@ impl Step {
             Arrival::Received => self.deliver(flight),
             Arrival::Refused if !self.hears_refusals(flight.from) => {}
             Arrival::Refused | Arrival::Answered => {
-                if let Some((at, answer)) = self.network.answer(self.now, &flight) {
+                if let Some((at, mut answer)) = self.network.answer(self.now, &flight) {
+                    // Encrypted links only believe a refusal that quotes their own datagram.
+                    answer.bytes = flight.bytes.slice(..flight.bytes.len().min(QUOTED_LEN));
                     self.flights.push(at, answer);
                 }
             }
@@ -427,7 +458,9 @@ impl Step {
 
     /// Passes a packet to its daemon.
     fn deliver(&mut self, flight: PacketInFlight) {
-        if flight.kind != FlightKind::Datagram {
+        if self.hosts[&flight.to].is_hosted() {
+            return self.deliver_to_loop(&flight);
+        } else if flight.kind != FlightKind::Datagram {
             return self.deliver_hint(&flight);
         }
         let (from, to) = (flight.from, flight.to);
@@ -441,8 +474,30 @@ impl Step {
 
     /// Returns true if a daemon asks its kernel to report refused datagrams.
     fn hears_refusals(&mut self, id: NodeId) -> bool {
+        let uses_knet = self.network.socket(id).is_some_and(|it| it.link.is_some());
         let host = self.host(id);
-        host.has_links() || host.implementation().hears_refusals()
+        host.has_links() || host.is_hosted() && uses_knet || host.implementation().hears_refusals()
+    }
+
+    /// Delivers a datagram that no node has sent.
+    fn inject(&mut self, id: NodeId, bytes: Bytes) {
+        match self.network.socket(id) {
+            // An event loop would drop a datagram that doesn't come from a peer's address.
+            Some(socket) if self.hosts[&id].is_hosted() => {
+                let (from, source) = *socket.peers.first().unwrap_or(&(id, socket.address));
+                self.deliver_to_loop(&PacketInFlight {
+                    from,
+                    to: id,
+                    source,
+                    destination: socket.address,
+                    port: socket.port,
+                    encryption: socket.encryption,
+                    bytes,
+                    kind: FlightKind::Datagram,
+                });
+            }
+            _ => _ = self.receive(id, ReceivedDatagram { path: None, bytes }),
+        }
     }
 
     /// Notifies a node of a refusal or of the answer to a ping.
@@ -483,6 +538,8 @@ impl Step {
         if let Some(node) = host.responsive_node() {
             let _ = node.handle_request(now, input);
             self.carry_out(id);
+        } else if host.has_responsive_loop() {
+            self.order(id, Order::Request(input.into()));
         }
     }
 
@@ -503,21 +560,28 @@ impl Step {
         let message = MessageId(number);
         let host = self.host(id);
         let (incarnation, local) = (host.incarnation, host.clock.local(now));
+        let (is_hosted, payload) = (host.has_responsive_loop(), payload(message, len));
+        let sent = SentMessage {
+            incarnation,
+            pid,
+            group: group.clone(),
+            len,
+        };
+        // The loop reports later whether its node has accepted the message.
+        if is_hosted {
+            self.history.sent.push(sent);
+            return self.order(id, Order::Send(pid, group, message, payload));
+        }
         let Some(node) = host.responsive_node() else {
             return;
         };
         let multicast = Input::Multicast {
             pid,
-            group: group.clone(),
-            payload: payload(message, len),
+            group,
+            payload,
         };
         if node.handle_request(local, multicast).is_ok() {
-            self.history.sent.push(SentMessage {
-                incarnation,
-                pid,
-                group,
-                len,
-            });
+            self.history.sent.push(sent);
             self.history
                 .record(now, incarnation, RecordKind::Sent(message));
         }

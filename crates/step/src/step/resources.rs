@@ -140,13 +140,21 @@ impl Step {
         if has_manager && watchdog.is_some() {
             self.arm_watchdog(id);
         }
+        // An event loop counts its time from its own start.
+        let start = if self.hosts[&id].is_hosted() {
+            self.now
+        } else {
+            Instant::ZERO
+        };
+        let lease = self.resources.executors[&id].watchdog.lease.clone();
+        let lease = lease.map(|lease| lease.map(|end| Instant::ZERO + end.since(start)));
         has_manager.then(|| {
             Settings::default()
                 .with_stored_config(self.resources.executors[&id].base.clone())
-                .with_unix_at_zero(1_700_000_000)
+                .with_unix_at_zero(1_700_000_000 + start.since(Instant::ZERO).as_secs())
                 .with_exact_leases(true)
                 .with_watchdog(watchdog)
-                .with_watchdog_lease(self.resources.executors[&id].watchdog.lease.clone())
+                .with_watchdog_lease(lease)
                 .with_secret([self.rng.bits(), self.rng.bits()])
         })
     }
@@ -194,7 +202,7 @@ impl Step {
                 let is_killed = |job: &Job| {
                     job.of.node == id
                         && match &job.work {
-                            Work::AwaitNetwork(it) => *it == attempt,
+                            Work::AwaitNetwork(it) | Work::Revoke(it, ..) => *it == attempt,
                             // The daemon kills a cancelled agent, so its start can't take effect after the next stop. A monitor changes nothing, and may
                             // still answer.
                             Work::Act(_, action) => {
@@ -337,7 +345,7 @@ impl Step {
             return self.schedule_job(self.now + DISK_RETRY_DELAY, id, Work::Store(base));
         }
         let mark = base.mark();
-        executor.base = Some(base);
+        (executor.written, executor.base) = (Some(base.clone()), Some(base));
         self.input(id, Request::Resource(Answer::Stored(mark)));
     }
 

@@ -41,7 +41,7 @@ impl Step {
         if end.is_some_and(|(fed, timeout)| host.clock.local(self.now) >= fed + timeout) {
             self.resources.environment.resets.push(id.0);
             self.switch_off(id, true);
-        } else if host.node().is_some() && !host.paused {
+        } else if host.is_launched() && !host.paused {
             self.feed_watchdog(id);
         }
     }

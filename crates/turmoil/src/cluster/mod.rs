@@ -1,0 +1,4 @@
+//! todo
+mod daemon;
+mod executor;
+pub(crate) mod loops;
