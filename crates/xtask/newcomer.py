@@ -19,8 +19,8 @@ ENVIRONMENT = {**os.environ, "CARGO_TARGET_DIR": str(TARGET / "outside"), "CARGO
 TIME_LIMIT = 120
 # Runs a command as an ordinary user without capabilities, as a restricted pod does.
 UNPRIVILEGED = "setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs".split()
-# The positions of the README's two examples.
-WORKER, LEADER = 0, 1
+# The positions of the README's examples.
+WORKER, LEADER, SCRIPTED = 0, 1, 2
 
 
 def until(what, find):

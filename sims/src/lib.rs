@@ -23,3 +23,10 @@ pub fn run_on(engine: Engine, case: &Case) -> Run {
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
+
+/// The examples of the project's README and of the guide to `Cluster` are tests. They need the
+/// features of several crates, which only this package selects.
+#[cfg(doctest)]
+#[doc = include_str!("../../README.md")]
+#[doc = include_str!("../../docs/simulating/scripted.md")]
+struct Book;

@@ -6,7 +6,19 @@ extern crate macro_rules_attribute;
 /// Makes two tests of a function: `NAME` drives the sans-IO nodes, and `NAME::on_turmoil` runs the
 /// production event loop. Sweeps and clusters of more than five nodes are too slow for turmoil.
 macro_rules! on_both_engines {
-    ($(#[$attribute:meta])* fn $name:ident() $body:block) => {
+    ($($function:tt)*) => { with_twin! { [on_turmoil] $($function)* } };
+}
+
+/// Is [`on_both_engines`] for a test that simulates many minutes, whose run on turmoil is left to
+/// `cargo xtask long`.
+macro_rules! long_on_both_engines {
+    ($($function:tt)*) => {
+        with_twin! { [#[ignore = "takes long"] long_on_turmoil] $($function)* }
+    };
+}
+
+macro_rules! with_twin {
+    ([$(#[$own:meta])* $twin:ident] $(#[$attribute:meta])* fn $name:ident() $body:block) => {
         #[test]
         $(#[$attribute])*
         fn $name() $body
@@ -15,8 +27,9 @@ macro_rules! on_both_engines {
             use ringwright_sims::{Step, Turmoil};
 
             #[test]
+            $(#[$own])*
             $(#[$attribute])*
-            fn on_turmoil() {
+            fn $twin() {
                 Step::with_loops_throughout(Turmoil::event_loops, super::$name);
             }
         }
@@ -51,6 +64,7 @@ mod replicas;
 mod resources;
 mod ring_change;
 mod scenarios;
+mod scripted;
 mod search;
 mod seeds;
 mod sender_lease;

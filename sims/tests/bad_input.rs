@@ -179,11 +179,12 @@ fn a_ring_sequence_above_the_limit_is_ignored() {
         failed_list: Vec::new(),
         observations: None,
     };
+    let before = c.node(2).ring_id().seq;
     c.inject(2, join.encode());
     join.ring_seq += 4;
     c.inject(3, join.encode());
     c.until_settled();
-    assert!(c.node(2).ring_id().seq < 100);
+    assert!(c.node(2).ring_id().seq < before + 100);
 }
 
 /// Forged joins in the name of a node that is down raise the ring sequence, so the node is far behind when it returns.

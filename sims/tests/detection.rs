@@ -60,7 +60,7 @@ fn gathered(reason: GatherReason) -> impl Fn(&Event) -> bool {
     move |event| *event == Event::Ring(ring::Event::Gather(reason))
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn skipped_idle_time_delays_no_detection() {
     let after = |idle: Duration| {
         let mut c = started(settings(3, 5));
@@ -99,7 +99,7 @@ fn a_killed_process_is_detected_within_rotations() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_cut_off_host_is_detected_ten_times_sooner() {
     for nodes in [3, 8, 16] {
         for gone in [1, nodes] {
@@ -202,7 +202,7 @@ fn changes_under_loss(nodes: u32, loss: u32, seed: u64, keys: &TimingKeys) -> us
     })
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_ring_of_three_survives_10_percent_loss() {
     for seed in 0..5 {
         let changes = changes_under_loss(3, 100, seed, &keys());
@@ -217,7 +217,7 @@ fn a_ring_of_three_survives_10_percent_loss() {
 }
 
 /// Most rotations lose the token more than once, some five times.
-#[apply(on_both_engines!)]
+#[test]
 fn a_ring_of_eight_survives_20_percent_loss() {
     for seed in 0..5 {
         let changes = changes_under_loss(8, 200, seed, &keys());
@@ -246,7 +246,7 @@ fn changes_under_pauses(seed: u64, keys: &TimingKeys) -> usize {
     })
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_ring_survives_pauses_of_half_a_token() {
     for seed in 0..5 {
         assert_eq!(changes_under_pauses(seed, &keys()), 0, "seed {seed}");
@@ -256,7 +256,7 @@ fn a_ring_survives_pauses_of_half_a_token() {
 }
 
 /// Includes a node that resumes just after it was declared failed, and finds the others' joins in its socket.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_false_alarm_increases_the_timeout() {
     for pause in (700..2400).step_by(100).map(Duration::from_millis) {
         let mut c = started(settings_with(&short_silence(), 8, 5));
@@ -380,7 +380,7 @@ fn is_served(c: &ScriptedCluster, nodes: u32) -> bool {
 
 /// corosync forms one ring after another while a path is broken. ringwright once did the same: the cluster never settled, and
 /// lost every address.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_broken_path_causes_only_short_outages() {
     let step = Duration::from_millis(10);
     for nodes in [3, 5] {
@@ -421,7 +421,7 @@ fn a_broken_path_causes_only_short_outages() {
 
 /// On a busy machine, the processes take turns waiting for the processor. Members that were late for two rings in a row were once ignored
 /// for a token and a consensus timeout, 22 s with 16 nodes.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_busy_machine_does_not_split_the_ring() {
     for (seed, dead) in [(4, 5), (6, 7), (16, 1), (46, 15), (57, 10)] {
         let mut c = started(settings(16, seed));

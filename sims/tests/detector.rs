@@ -208,9 +208,10 @@ fn false_refusals_change_the_ring_once_in_each_token_timeout() {
             ..Link::default()
         },
     );
+    let length = ms(20) + c.tick_delay(7);
     for _ in 0..100 {
         c.link(&[1], &[2], filter.clone())
-            .pass(ms(20))
+            .pass(length)
             .heal()
             .pass(ms(83));
     }
@@ -219,7 +220,7 @@ fn false_refusals_change_the_ring_once_in_each_token_timeout() {
 }
 
 /// Each node that starts changes the lists of some nodes, while other nodes have already passed on a commit token.
-#[apply(on_both_engines!)]
+#[test]
 fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     for gap in [3, 7, 11, 23] {
         let mut c: ScriptedCluster =

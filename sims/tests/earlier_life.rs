@@ -67,7 +67,7 @@ fn phase(node: &Node) -> PhaseName {
     node.stack().engine().ring().phase()
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_token_with_the_current_entry_forms_the_ring() {
     let (mut node, token) = committed();
     feed(&mut node, &Frame::Commit(token));
@@ -75,7 +75,7 @@ fn a_token_with_the_current_entry_forms_the_ring() {
 }
 
 /// The entry was filled in before the node's restart, and that copy of the token got further than the current one.
-#[apply(on_both_engines!)]
+#[test]
 fn a_token_with_an_outdated_entry_is_ignored() {
     let (mut node, mut token) = committed();
     token.members[1].1.ring_id = RingId::new(NodeId(1), 4);

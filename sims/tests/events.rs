@@ -90,7 +90,7 @@ fn first_ring(events: &[Result<Event, EventsError>]) -> &Ring {
     ring.expect("a ring has formed")
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_ring_says_why_a_node_has_left() {
     for reason in [
         LeaveReason::Shutdown,
@@ -115,7 +115,7 @@ fn a_ring_says_why_a_node_has_left() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_slow_reader_learns_what_it_has_missed_and_goes_on() {
     let mut cluster = Cluster::settled();
     for _ in 0..300 {

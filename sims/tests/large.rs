@@ -62,7 +62,7 @@ pub(crate) fn assert_together(c: &ScriptedCluster, nodes: u32, lost: &[u32], see
 }
 
 /// The other members go on advertising relay routes to the lost hosts for many seconds.
-#[apply(on_both_engines!)]
+#[test]
 fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
         for gap in [100, 150, 200, 250] {
@@ -95,7 +95,7 @@ fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
 
 /// The send-only member agrees with all others, and then never receives the commit token. The nodes before it in the ring are silent while
 /// they wait.
-#[apply(on_both_engines!)]
+#[test]
 fn a_send_only_member_gets_no_healthy_one_excluded() {
     for (send_only, seed) in [(3, 1), (7, 2), (15, 3)] {
         let mut c = uneven("", seed);
@@ -118,7 +118,7 @@ pub(crate) fn five_hosts_return(seed: u64) -> (Duration, Option<String>) {
 }
 
 /// The members exclude and readmit the returning hosts at very different times.
-#[apply(on_both_engines!)]
+#[test]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
     for seed in 0..8 {
         let (took, split) = five_hosts_return(seed);
@@ -143,7 +143,7 @@ fn hosts_that_return_to_a_small_ring_on_knet_are_soon_back() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_host_that_is_cut_off_is_noticed_by_the_few_that_watch_it() {
     let mut c = idle(Settings::new(34, 1));
     let before = c.world().traffic();

@@ -69,7 +69,7 @@ fn a_knet_ring_forms_once_links_are_up() {
 }
 
 /// The simulator skips idle time, but none in which a timer runs.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_healed_cluster_merges_however_long_its_timers_are() {
     let link = |key: &str| format!("  interface {{\n    linknumber: 0\n{key}  }}\n");
     for totem in [
@@ -134,7 +134,7 @@ fn a_broken_path_makes_corosync_form_ring_after_ring() {
     assert_eq!(rings(&ours, 3, 20), 0, "node 3 relays");
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn an_idle_ring_survives_a_broken_path_whenever_it_breaks() {
     for pair in ["1 <> 2", "2 <> 3", "1 <> 3", "1 > 2", "2 > 1", "3 > 1"] {
         for millis in (8000..8800).step_by(70) {

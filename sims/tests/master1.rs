@@ -1,116 +1,135 @@
-//! Reproduces the bug report in which master1 formed a ring of its own, with the report's corosync.conf on the turmoil engine.
+//! Reproduces the bug report that this project began with: on some days, master1 formed a ring of
+//! its own. The likely cause is another machine with master1's address, such as a forgotten guest.
 //! `docs/diagnosing/master1.md` tells the story.
 //!
-//! Nodes 1 to 3 are master1 to master3. A "day" is one seed.
+//! These tests only use the public API of `ringwright-turmoil`, so you can copy and vary them.
 
 use std::time::Duration;
 
-use ringwright_sims::host::LossCause;
-use ringwright_sims::run::run_until;
-use ringwright_sims::scenario::master1::{
-    MASTER1, REPORTED, REPORTED_DAY, SPLIT_BRAIN_DAY, remedies,
-};
-use ringwright_sims::scenario::{Case, Options, Run};
-use ringwright_sims::{Implementation, Turmoil, World, check};
-use ringwright_totem::{Instant, NodeId};
+use ringwright_turmoil::{Cluster, ClusterError, Software, seeds};
 
-const TOGETHER: &str = "1, 2 and 3 together (quorate)";
-const BLOCKED: &str = "1 alone (no quorum), 2 and 3 together (no quorum)";
-const SPLIT_BRAIN: &str = "1 alone (quorate), 2 and 3 together (quorate)";
+const SECOND: Duration = Duration::from_secs(1);
 
-/// The report's floating address.
-const ADDRESS_CIB: &str = r#"<cib validate-with="pacemaker-3.7" admin_epoch="0" epoch="0" num_updates="0">
-<configuration><crm_config/><nodes/><resources><primitive id="ClusterIP" class="ocf" provider="heartbeat" type="IPaddr2"/></resources>
-<constraints/></configuration><status/></cib>"#;
+const CONF: &str = "
+totem {
+    version: 2
+    transport: udpu
+    interface {
+        bindnetaddr: 192.168.56.0
+    }
+}
+quorum {
+    provider: corosync_votequorum
+    two_node: 1
+}
+nodelist {
+    node {
+        ring0_addr: master1
+        nodeid: 1
+    }
+    node {
+        ring0_addr: master2
+        nodeid: 2
+    }
+    node {
+        ring0_addr: master3
+        nodeid: 3
+    }
+}";
 
-fn run(case: &Case) -> Run {
-    let run = case.run::<Turmoil>();
-    assert_eq!((&run.unmet[..], &run.violation), (&[][..], &None));
-    run
+#[test]
+fn master1_stays_alone_and_nobody_has_the_address() -> Result<(), ClusterError> {
+    let mut cluster = Cluster::from_conf(CONF)
+        .software(Software::Corosync2_4_3)
+        .floating_address("ip")
+        .build()?;
+
+    // master2 and master3 send to the wrong owner of master1's address.
+    cluster.duplicate_address("master1", ["master2", "master3"]);
+    cluster.start_all();
+    cluster.run_for(20 * SECOND);
+
+    assert_eq!(cluster.members("master1"), ["master1"]);
+    assert_eq!(cluster.members("master2"), ["master2", "master3"]);
+    // Two of three would be a majority, but `two_node` makes corosync wait for all nodes.
+    assert!(cluster.quorate().is_empty());
+    assert!(cluster.holders("ip").is_empty());
+    Ok(())
 }
 
-/// Runs a day on the corosync of the report's time.
-fn day(seed: u64) -> Run {
-    run(&MASTER1.case(seed, &Options::new(REPORTED)))
+/// Returns a cluster in which no node runs yet.
+fn cluster(conf: &str, software: Software, seed: u64) -> Cluster {
+    let cluster = Cluster::from_conf(conf).software(software).seed(seed);
+    cluster.floating_address("ip").build().unwrap()
+}
+
+/// Starts the nodes while the second owner misleads these hosts.
+fn start_misled(cluster: &mut Cluster, misled: &[&str]) {
+    cluster.duplicate_address(&cluster.hosts()[0], misled);
+    cluster.start_all();
+    cluster.run_for(20 * SECOND);
 }
 
 #[test]
-fn on_some_days_all_three_meet() {
-    let met = (0..40).map(day).find(|run| run.outcome.words() == TOGETHER);
-    assert_eq!(
-        met.expect("a day on which all meet").timeline.holders(),
-        [1]
-    );
+fn the_reports_own_file_splits_in_the_same_way_with_every_seed() {
+    let conf = include_str!("../../crates/step/src/scenario/conf/report.conf");
+    seeds(0..5, |seed| {
+        let mut cluster = cluster(conf, Software::Corosync2_4_3, seed);
+        start_misled(&mut cluster, &["secondary", "terciary"]);
+        let rings = [vec!["primary"], vec!["secondary", "terciary"]];
+        assert_eq!(cluster.rings(), rings);
+        assert!(cluster.quorate().is_empty() && cluster.holders("ip").is_empty());
+    });
 }
 
 #[test]
-fn on_the_reported_day_only_master2_and_master3_meet_and_nobody_has_the_address() {
-    let split = day(REPORTED_DAY);
-    assert_eq!(split.outcome.words(), BLOCKED);
-    assert_eq!(split.timeline.holders(), [0; 0]);
-    let rings = &split.timeline.lanes[0].rings;
-    assert!(rings.iter().all(|ring| ring.members == [1]), "{rings:?}");
+fn on_a_day_when_master1_answers_first_all_three_meet() {
+    let mut cluster = cluster(CONF, Software::Corosync2_4_3, 0);
+    start_misled(&mut cluster, &[]);
+    assert_eq!(cluster.quorate(), ["master1", "master2", "master3"]);
+    assert_eq!(cluster.holders("ip"), ["master1"]);
 }
 
 #[test]
-fn on_the_reported_day_each_remedy_gives_the_address_one_holder() {
-    let [sole_owner, without_two_node, ours] =
-        remedies(REPORTED_DAY, &Options::new(REPORTED)).map(|(_, case)| run(&case));
-    assert_eq!(sole_owner.outcome.words(), TOGETHER);
-    assert_eq!(sole_owner.timeline.holders(), [1]);
-    assert_eq!(without_two_node.timeline.holders(), [2]);
-    assert_eq!(ours.outcome.quorate_groups(), 1);
-    assert_eq!(ours.timeline.holders().len(), 1);
+fn without_two_node_the_majority_has_the_address() {
+    let conf = CONF.replace("two_node: 1", "");
+    let mut cluster = cluster(&conf, Software::Corosync2_4_3, 0);
+    start_misled(&mut cluster, &["master2", "master3"]);
+    assert_eq!(cluster.quorate(), ["master2", "master3"]);
+    assert_eq!(cluster.holders("ip"), ["master2"]);
 }
 
-/// master3 can form a majority with either of the others. corosync and ringwright choose differently, and both choices are right.
+/// If only master2 is misled, master3 can form a majority with either of the others.
 #[test]
-fn on_the_reported_day_only_the_path_from_master2_to_master1_is_broken() {
-    let [.., (_, ours)] = remedies(REPORTED_DAY, &Options::new(REPORTED));
-    for run in [day(REPORTED_DAY), run(&ours)] {
-        let losses = run.timeline.losses.iter();
-        let misdirected = losses.filter(|loss| loss.cause == LossCause::WrongOwner);
-        let mut paths: Vec<_> = misdirected
-            .map(|loss| (loss.sender, loss.receiver))
-            .collect();
-        paths.dedup();
-        assert_eq!(paths, [(2, 1)]);
+fn with_the_same_file_ringwright_serves_the_address_without_a_break() {
+    for misled in [&["master2"][..], &["master2", "master3"]] {
+        let mut cluster = cluster(CONF, Software::Ringwright, 0);
+        start_misled(&mut cluster, misled);
+        cluster.wait_until(20 * SECOND, |now| now.holders("ip").len() == 1);
+        let (holders, end) = (cluster.holders("ip"), cluster.elapsed() + 60 * SECOND);
+        cluster.wait_until(60 * SECOND, |now| {
+            assert_eq!(now.holders("ip"), holders);
+            now.elapsed() == end
+        });
+        assert_eq!(cluster.quorate().len(), 2);
     }
 }
 
-/// The other tests judge the holder by a model of Pacemaker. Here ringwright's own resource manager runs the address on a lease.
-#[test]
-fn on_the_reported_day_ringwright_serves_the_address_without_a_break() {
-    let case = MASTER1.case(REPORTED_DAY, &Options::new(Implementation::Ringwright));
-    let settings = case.settings.with_resources();
-    let mut world = Turmoil::new(&settings);
-    for (_, command) in &case.script {
-        world.apply(command);
-    }
-    let after = |seconds| Instant::ZERO + Duration::from_secs(seconds);
-    // master3 is in the majority, whichever of the others it pairs with.
-    run_until(&mut world, after(10));
-    world.configure(NodeId(3), ADDRESS_CIB);
-    run_until(&mut world, after(90));
-    check::safety(world.history(), &settings).unwrap();
-    check::one_holder::check(world.history(), &settings).unwrap();
-    let outages = check::healthy::outages(world.history(), after(90));
-    assert_eq!(outages, []);
-    assert!(check::healthy::are_held(
-        world.history(),
-        &["ClusterIP"],
-        after(90)
-    ));
+/// Returns the holders after the second owner has appeared beside a cluster that works.
+fn holders_after_a_later_split(conf: &str, software: Software) -> Vec<String> {
+    let mut cluster = cluster(conf, software, 0);
+    cluster.start_all();
+    cluster.wait_until(20 * SECOND, |now| now.holders("ip") == ["master1"]);
+    cluster.duplicate_address("master1", ["master2", "master3"]);
+    cluster.run_for(20 * SECOND);
+    cluster.holders("ip")
 }
 
 #[test]
 fn if_master1_is_alone_later_two_node_lets_both_sides_have_the_address() {
-    let split = day(SPLIT_BRAIN_DAY);
-    assert_eq!(split.outcome.words(), SPLIT_BRAIN);
-    assert_eq!(split.timeline.holders(), [1, 2]);
-    for (remedy, case) in remedies(SPLIT_BRAIN_DAY, &Options::new(REPORTED)) {
-        let run = run(&case);
-        assert_eq!(run.outcome.quorate_groups(), 1, "{remedy}");
-        assert_eq!(run.timeline.holders().len(), 1, "{remedy}");
-    }
+    let (old, without_two_node) = (Software::Corosync2_4_3, CONF.replace("two_node: 1", ""));
+    let holders = holders_after_a_later_split;
+    assert_eq!(holders(CONF, old), ["master1", "master2"]);
+    assert_eq!(holders(&without_two_node, old), ["master2"]);
+    assert_eq!(holders(CONF, Software::Ringwright), ["master2"]);
 }

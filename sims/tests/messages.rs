@@ -19,7 +19,7 @@ fn ring_of(nodes: u32) -> ScriptedCluster {
 fn an_idle_ring_delivers_a_message_within_milliseconds() {
     let mut c = ring_of(3);
     let message = c.multicast(2, 1);
-    c.pass(Duration::from_millis(2));
+    c.pass(Duration::from_millis(2) + c.tick_delay(8));
     for node in 1..=3 {
         assert_eq!(c.delivered(node), [message]);
     }

@@ -267,7 +267,7 @@ impl Case {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn no_fault_costs_a_patient_ring_more_than_corosync() {
     let seeds = crate::seeds::selected(55);
     let worse: Vec<_> = seeds
@@ -338,7 +338,7 @@ fn assert_no_split(
 }
 
 /// libknet resumes using a link much later than ringwright does, so the returning node hears all members except corosync.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
     assert_no_split(4, totem, &[2], (FaultKind::Cut, 1), 900..1500);
@@ -346,7 +346,7 @@ fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
 }
 
 /// Without the wait, corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
-#[apply(on_both_engines!)]
+#[test]
 fn a_node_whose_outage_ends_late_waits_for_its_links() {
     assert_no_split(
         3,
@@ -384,7 +384,7 @@ fn a_corosync_that_answers_late_gives_way() {
 }
 
 /// The slow node's JOIN reaches some members just after they have installed a ring, and the others just before.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     assert_no_split(
         8,

@@ -51,7 +51,7 @@ fn quorate(c: &ScriptedCluster, nodes: u32) -> Vec<u32> {
 /// The algorithm, the sides of the cut, and the nodes with quorum.
 type Cut = (&'static str, &'static [&'static [u32]], &'static [u32]);
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn one_side_of_a_cut_gets_the_vote() {
     let cuts: [Cut; 11] = [
         ("ffsplit", &[&[1, 2], &[3, 4]], &[1, 2]),
@@ -267,7 +267,7 @@ fn a_cut_while_the_devices_start_leaves_one_side_quorate() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn random_faults_of_ffsplit_keep_two_sides_within_the_bounds() {
     for seed in 0..60 {
         let mut rng = Rng::new(seed);

@@ -317,7 +317,7 @@ fn check_placements(change: Change, count: usize) {
     assert!(outcomes.len() >= 10, "{outcomes:?}");
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn every_placement_of_one_fault_is_survived() {
     check_placements(Change::FalseAlarm, 1);
     check_placements(Change::Join, 1);

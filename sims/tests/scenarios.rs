@@ -1,7 +1,11 @@
 //! Every named scenario meets its expectations with any seed, and is reproducible.
 
-use ringwright_sims::Implementation;
-use ringwright_sims::scenario::{self, Engine, Options, Run, Scenario};
+use ringwright_sims::host::LossCause;
+use ringwright_sims::scenario::master1::{
+    MASTER1, REPORTED, REPORTED_DAY, SPLIT_BRAIN_DAY, remedies,
+};
+use ringwright_sims::scenario::{self, Case, Engine, Options, Run, Scenario};
+use ringwright_sims::{Implementation, Step};
 
 /// Seeds of each scenario; those with drawn parameters are swept in `distributions.rs`.
 const SEEDS: u64 = 4;
@@ -52,6 +56,47 @@ fn expectations_hold_on_the_event_queue() {
 fn expectations_hold_on_the_production_loop() {
     let unmet = run_all(Engine::Turmoil, 1, 1, &[true]);
     assert!(unmet.is_empty(), "\n{}", unmet.join("\n"));
+}
+
+/// `docs/diagnosing/master1.md` describes these two days.
+#[apply(on_both_engines!)]
+fn the_days_that_cargo_run_shows_end_as_documented() {
+    let options = Options::new(REPORTED);
+    let run = |case: &Case| {
+        let run = case.run::<Step>();
+        assert_eq!((&run.unmet[..], &run.violation), (&[][..], &None));
+        run
+    };
+    let reported = run(&MASTER1.case(REPORTED_DAY, &options));
+    let blocked = "1 alone (no quorum), 2 and 3 together (no quorum)";
+    assert_eq!(reported.outcome.words(), blocked);
+    assert_eq!(reported.timeline.holders(), [0; 0]);
+    let rings = &reported.timeline.lanes[0].rings;
+    assert!(rings.iter().all(|ring| ring.members == [1]), "{rings:?}");
+
+    let [sole_owner, without_two_node, ours] =
+        remedies(REPORTED_DAY, &options).map(|(_, case)| run(&case));
+    assert_eq!(sole_owner.outcome.words(), "1, 2 and 3 together (quorate)");
+    assert_eq!(sole_owner.timeline.holders(), [1]);
+    assert_eq!(without_two_node.timeline.holders(), [2]);
+    assert_eq!(ours.outcome.quorate_groups(), 1);
+    assert_eq!(ours.timeline.holders().len(), 1);
+    for run in [reported, ours] {
+        let losses = run.timeline.losses.iter();
+        let mut misdirected = losses
+            .filter(|loss| loss.cause == LossCause::WrongOwner)
+            .peekable();
+        assert!(misdirected.peek().is_some());
+        assert!(misdirected.all(|loss| (loss.sender, loss.receiver) == (2, 1)));
+    }
+
+    let split_brain = run(&MASTER1.case(SPLIT_BRAIN_DAY, &options));
+    assert_eq!(split_brain.timeline.holders(), [1, 2]);
+    for (remedy, case) in remedies(SPLIT_BRAIN_DAY, &options) {
+        let run = run(&case);
+        assert_eq!(run.outcome.quorate_groups(), 1, "{remedy}");
+        assert_eq!(run.timeline.holders().len(), 1, "{remedy}");
+    }
 }
 
 /// Runs seeds of every scenario twice on each of these implementations.

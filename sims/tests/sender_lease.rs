@@ -84,7 +84,7 @@ fn a_lost_last_message_is_resent_without_waiting_for_the_idle_token() {
         c.pass(Duration::from_millis(pause));
         c.drop_next(3, Kind::Mcast, 1);
         let message = c.multicast(2, 64);
-        c.pass(Duration::from_millis(15));
+        c.pass(Duration::from_millis(15) + c.tick_delay(16));
         assert_eq!(c.delivered(3).last(), Some(&message));
     }
 }

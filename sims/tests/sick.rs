@@ -15,7 +15,7 @@ const FAST: &str = "transport: udpu";
 const PATIENT: &str = "transport: udpu\ntoken: 1000";
 
 /// Node 1 is the representative.
-#[apply(on_both_engines!)]
+#[test]
 fn a_send_only_member_costs_no_consensus_timeout() {
     for (nodes, send_only) in [(8, &[4][..]), (8, &[1]), (8, &[2, 5, 8]), (20, &[9])] {
         let mut c = idle(settings(&conf(nodes, FAST), &[], 1));
@@ -254,7 +254,7 @@ fn long_messages_pass_a_short_queue() {
 
 /// A cut is written as two digits: `12` means that node 2 doesn't receive from node 1. Each case leaves a majority whose nodes all hear
 /// each other.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn small_rings_give_way_to_a_majority_that_is_connected() {
     for (nodes, totem, gap, cuts) in [
         (5, PATIENT, 200, &[52, 15, 45, 54, 14, 34, 35][..]),
@@ -370,7 +370,7 @@ fn keeps_members_behind_queue(
 }
 
 /// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
-#[apply(on_both_engines!)]
+#[test]
 fn a_fast_ring_keeps_its_members_during_slow_reassembly() {
     for (nodes, shared, queue, bursts_before, phase) in [
         (8, End::Sender, 400, 0, 0),

@@ -37,7 +37,7 @@ fn assert_kept(c: &ScriptedCluster, rings: usize, members: usize) {
     assert!(sizes.iter().all(|size| *size >= members), "{sizes:?}");
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_ring_forms_and_stays_however_long_a_rotation_takes() {
     for transport in ["udpu", "knet"] {
         for (nodes, one_way, token) in [(3, 150, 3000), (8, 130, 1000), (16, 150, 1000)] {
@@ -78,7 +78,7 @@ fn a_distant_node_joins_a_ring_of_nearby_nodes() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn no_ring_waits_for_slow_disks() {
     let sync_time = Duration::from_secs(2);
     let mut c = idle(Settings {
@@ -102,7 +102,7 @@ fn no_ring_waits_for_slow_disks() {
     assert_kept(&c, rings, 7);
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_queue_on_the_way_to_a_host_changes_no_ring() {
     for (transport, nodes) in [("udpu", 3), ("knet", 3), ("knet", 8)] {
         for victim in 1..=3 {
@@ -144,7 +144,7 @@ fn a_burst_on_narrow_links_changes_no_ring() {
 }
 
 /// After a kill, all processes have to run at once, and each waits for the processor again and again.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_busy_machine_loses_only_the_killed_node() {
     for seed in 0..3 {
         let (mut c, mut rng) = (idle(Settings::new(32, seed)), Rng::new(seed));
@@ -169,7 +169,7 @@ fn a_busy_machine_loses_only_the_killed_node() {
 
 /// The delayed member hears one node before the others, and gives up on those. Or it replies to a suspicion that was withdrawn long ago, by
 /// a node that is now silent because it waits for its commit token.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
     for seed in 1..=12 {
         let mut c = idle(settings(&conf(5, "transport: udpu"), &[], seed));

@@ -43,7 +43,7 @@ fn harmful_stalls(nodes: u32, totem: &str, shortest: u64, seed: u64) -> Vec<u32>
     (1..=20).filter(is_harmful).collect()
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_host_that_keeps_stalling_changes_the_ring_only_at_first() {
     for (seed, (nodes, totem)) in (0..).zip(CLUSTERS) {
         let harmful = harmful_stalls(nodes, totem, 300, seed);
@@ -81,7 +81,7 @@ fn a_stall_that_has_changed_the_ring_is_reported() {
     assert!(c.emitted(1, is_stall) && c.emitted(3, is_stall));
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
     for (lost, minutes, is_quick) in [(2, 1, false), (4, 1, true), (2, 11, true)] {
         let mut c = idle(settings(&conf(5, "transport: udpu"), &[], 1));
@@ -96,7 +96,7 @@ fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
 }
 
 /// Source: five real daemons, which once kept a node out for 11 s after its packets were held for 1.3 s.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_stalled_host_is_back_at_once_and_no_path_is_suspected() {
     for (nodes, totem) in CLUSTERS {
         for (turn, millis) in (0..).zip((300..=2000).step_by(100)) {

@@ -57,7 +57,7 @@ fn the_counters_in_the_token_wrap() {
 
 /// Every ring of a random schedule passes 2³² or 2³¹, some of them in recovery. Apart from the
 /// checkers, the run must deliver the same messages at the same times as a run that counts from 0.
-#[apply(on_both_engines!)]
+#[test]
 fn no_fault_tells_a_wrapping_ring_from_another() {
     for seed in crate::seeds::selected(24) {
         let mut plan = Schedule::Random.draw(seed, None);

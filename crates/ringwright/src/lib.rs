@@ -159,11 +159,6 @@ pub mod unstable {
 #[doc = include_str!("../README.md")]
 struct Readme;
 
-/// The example of the project's README is a test.
-#[cfg(all(doctest, feature = "admin", feature = "resources"))]
-#[doc = include_str!("../../../README.md")]
-struct ProjectReadme;
-
 /// The examples of the book are tests.
 #[cfg(all(doctest, feature = "admin", feature = "resources"))]
 #[doc = include_str!("../../../docs/embedding/cluster.md")]

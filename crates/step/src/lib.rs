@@ -3,10 +3,10 @@
 //! This crate simulates whole clusters deterministically in virtual time, for ringwright's own tests and for `ringwright sim`.
 //! It needs neither an async runtime nor an operating system.
 //!
-//! A simulation runs on one of two engines, which both implement [`World`]: [`Step`] drives the sans-IO state machines from an event queue
-//! and is fast, and `ringwright_sims::Turmoil` runs the production event loop on a simulated network. A test injects faults by hand through
-//! a [`ScriptedCluster`], or lets [`schedule`] generate a [`script`] of faults from a seed. The engine records a [`History`], and the
-//! functions in [`check`] verify properties of that history.
+//! [`Step`] drives the sans-IO state machines from an event queue, and is fast. It can also run the
+//! production event loop on each machine: see [`hosted`]. A test injects faults by hand through a
+//! [`ScriptedCluster`], or lets [`schedule`] generate a [`script`] of faults from a seed. The engine
+//! records a [`History`], and the functions in [`check`] verify properties of that history.
 
 pub mod check;
 mod cluster;

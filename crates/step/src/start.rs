@@ -238,6 +238,14 @@ fn links(config: &Config, knet: &Knet, me: NodeId) -> Vec<Socket> {
     links.map(socket).collect()
 }
 
+impl Machine {
+    /// Returns true if its daemon starts while nothing is wrong with its interface.
+    #[must_use]
+    pub fn starts(&self) -> bool {
+        normal_boot(self).is_some()
+    }
+}
+
 impl Setup {
     /// Returns true if any daemon encrypts or signs its datagrams, so that differing keys matter.
     #[must_use]

@@ -4,11 +4,12 @@
 //!
 //! | to | use |
 //! |---|---|
+//! | script the faults of a cluster, and ask for rings, quorum and holders | `Cluster`, with the feature `cluster` |
 //! | look for faults that make your program fail | [`Search`] |
 //! | test orderly stops and rolling upgrades | [`shutdown_signal`], [`is_upgraded`] |
 //! | fence a host | [`power_cycle`] |
 //! | connect clients and servers, also at a floating address | [`net`] |
-//! | cause faults by hand | [`SimHosts`], and each host's [`Disk`] |
+//! | cause faults by hand in your own turmoil simulation | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
 //! Your tests also depend on `turmoil = "0.7"`. The guide
@@ -40,11 +41,15 @@ mod system;
 mod timeline;
 mod tunnel;
 
+#[cfg(feature = "cluster")]
+pub use cluster::{Cluster, ClusterBuilder, ClusterError, Software};
 pub use disk::{Disk, Files};
 pub use hosts::SimHosts;
 pub use power::power_cycle;
 pub use process::{is_upgraded, shutdown_signal};
 pub use ringwright_faults::FaultKind;
+#[cfg(feature = "cluster")]
+pub use ringwright_totem::{NodeId, RingId};
 pub use search::{Failure, Fault, Roster, Search, Summary, Trial};
 pub use seeds::seeds;
 

@@ -16,7 +16,7 @@ thread_local! {
 }
 
 /// Takes the power from a host of [`Trial::host`](crate::Trial::host), as a fence device does. The
-/// host boots again after 1 to 10 s.
+/// host boots again after 1 to 10 s. A host of a `Cluster` loses power at once, for 5 s.
 ///
 /// Call this in the function of `Builder::fencing`, or on a host that plays the device. In the
 /// first case, no fault of the network keeps the call from the switch.
@@ -35,18 +35,21 @@ thread_local! {
 /// # Errors
 /// * `Other` if the switch has failed. The host may or may not have lost power.
 /// * `NotFound` if there is no such host.
-/// * `Unsupported` outside [`Trial::run`](crate::Trial::run). With [`SimHosts`](crate::SimHosts),
-///   pass the request to the test, and call `Sim::crash` there.
+/// * `Unsupported` outside [`Trial::run`](crate::Trial::run) and a `Cluster`. With
+///   [`SimHosts`](crate::SimHosts), pass the request to the test, and call `Sim::crash` there.
 pub async fn power_cycle(host: &str) -> io::Result<()> {
     let answer = OUTLETS.with_borrow(|outlets| match outlets.get(host) {
         Some(system) => Ok(system.request_power_cycle()),
         None if outlets.is_empty() => Err(io::Error::new(
             io::ErrorKind::Unsupported,
-            "`power_cycle` only works during `Trial::run`",
+            "`power_cycle` only works during `Trial::run`, or in a `Cluster`",
         )),
         None => Err(io::Error::new(
             io::ErrorKind::NotFound,
-            format!("the power switch has no host {host}; add hosts with `Trial::host`"),
+            format!(
+                "the power switch has no host {host}, only {:?}",
+                outlets.keys()
+            ),
         )),
     })?;
     answer
@@ -57,7 +60,7 @@ pub async fn power_cycle(host: &str) -> io::Result<()> {
 impl System {
     /// Lets [`power_cycle`] find this machine by a name, on this thread. The caller then has to
     /// [take the requests](Self::take_power_requests) between the steps.
-    pub fn connect_power_switch(&self, name: &str) {
+    pub(crate) fn connect_power_switch(&self, name: &str) {
         OUTLETS.with_borrow_mut(|outlets| outlets.insert(name.into(), self.clone()));
     }
 }

@@ -13,7 +13,7 @@ use ringwright_runtime::observer::ResourceChange as Change;
 
 /// One resource on one host.
 #[derive(Clone, Debug, Default)]
-struct Instance {
+pub(crate) struct Instance {
     /// The name of the host's cluster.
     cluster: String,
     /// True if the resource obeys a lease.
@@ -66,7 +66,7 @@ pub(crate) struct Resource {
 
 impl Resource {
     /// Returns the hosts on which the resource is started, and still held.
-    fn running(&self, now: Duration) -> impl Iterator<Item = (&Arc<str>, &Instance)> {
+    pub(crate) fn running(&self, now: Duration) -> impl Iterator<Item = (&Arc<str>, &Instance)> {
         let hosts = self.hosts.iter();
         hosts.filter(move |(_, instance)| instance.is_started && instance.holds(now))
     }

@@ -34,8 +34,12 @@ pub(crate) const EPOCH: Duration = Duration::from_secs(1_700_000_000);
 
 /// An event that the machine passes to the simulator's network.
 #[derive(Debug)]
-pub enum Outgoing {
+pub(crate) enum Outgoing {
     /// A socket was bound to this address, or closed.
+    #[cfg_attr(
+        not(feature = "cluster"),
+        expect(dead_code, reason = "only a `Cluster`'s network tracks sockets")
+    )]
     Socket {
         /// The address of the socket.
         address: SocketAddr,
@@ -55,7 +59,7 @@ pub enum Outgoing {
 
 /// The result of [`System::deliver`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Delivery {
+pub(crate) enum Delivery {
     /// The datagram waits in the socket.
     Queued,
     /// The socket's buffer is full, so the datagram is lost.
@@ -67,11 +71,11 @@ pub enum Delivery {
 /// A call of [`power_cycle`](crate::power_cycle) that waits for its answer. Dropping the request
 /// fails the call.
 #[derive(Debug)]
-pub struct PowerRequest(oneshot::Sender<()>);
+pub(crate) struct PowerRequest(oneshot::Sender<()>);
 
 impl PowerRequest {
     /// Tells the caller that the machine has lost power.
-    pub fn confirm(self) {
+    pub(crate) fn confirm(self) {
         // The caller may be gone.
         let _ = self.0.send(());
     }
@@ -175,11 +179,11 @@ pub(crate) struct Shutdown {
 
 /// A handle to a machine's operating system, which outlives the machine's processes.
 #[derive(Clone, Debug)]
-pub struct System {
+pub(crate) struct System {
     /// The sockets and the process's state.
     state: Arc<Mutex<State>>,
     /// The machine's disk.
-    pub disk: Arc<Disk>,
+    pub(crate) disk: Arc<Disk>,
     /// The current conditions, which tasks can watch.
     pub(crate) conditions: Arc<watch::Sender<Conditions>>,
     /// The name of the host.
@@ -199,7 +203,7 @@ impl System {
     ///
     /// # Panics
     /// May panic if `clock_error` exceeds `i32::MAX`.
-    pub fn new(address: Option<IpAddr>, clock_error: u32, seed: u64) -> Self {
+    pub(crate) fn new(address: Option<IpAddr>, clock_error: u32, seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let most = i64::from(clock_error);
         let drawn = rng.range(0, 2 * most.unsigned_abs()).cast_signed() - most;
@@ -233,7 +237,7 @@ impl System {
     }
 
     /// Makes the nodes on the current tokio runtime run on this machine, until the result is dropped.
-    pub fn install(&self) -> host::Installed {
+    pub(crate) fn install(&self) -> host::Installed {
         host::install(Arc::new(self.clone()))
     }
 
@@ -254,7 +258,7 @@ impl System {
     }
 
     /// Returns what the machine has sent since the last call, oldest first.
-    pub fn take_outgoing(&self) -> Vec<Outgoing> {
+    pub(crate) fn take_outgoing(&self) -> Vec<Outgoing> {
         std::mem::take(&mut self.state().outgoing)
     }
 
@@ -269,7 +273,7 @@ impl System {
     }
 
     /// Hands a datagram, or the answer to a ping, to the socket at `to`.
-    pub fn deliver(&self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Delivery {
+    pub(crate) fn deliver(&self, from: SocketAddr, to: SocketAddr, bytes: &[u8]) -> Delivery {
         let mut state = self.state();
         let Some(queue) = state.sockets.get_mut(&to) else {
             return Delivery::Closed;
@@ -284,7 +288,7 @@ impl System {
     }
 
     /// Tells the socket at `to` that the host of `by` has refused a datagram that began with these bytes.
-    pub fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
+    pub(crate) fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
         let mut quoted = [0; QUOTED_LEN];
         let len = datagram.len().min(QUOTED_LEN);
         quoted[..len].copy_from_slice(&datagram[..len]);
@@ -312,7 +316,7 @@ impl System {
     }
 
     /// Stops the tasks that run within [`host::in_process`], or lets them run again.
-    pub fn set_paused(&self, is_paused: bool) {
+    pub(crate) fn set_paused(&self, is_paused: bool) {
         let mut state = self.state();
         if is_paused {
             state.paused.get_or_insert_default();
@@ -327,7 +331,7 @@ impl System {
     }
 
     /// Returns true if a task of the process has panicked.
-    pub fn has_panicked(&self) -> bool {
+    pub(crate) fn has_panicked(&self) -> bool {
         self.state().panic.is_some()
     }
 
@@ -358,7 +362,7 @@ impl System {
 
     /// Returns the requests to switch this machine off since the last call, oldest first; see
     /// [`Self::connect_power_switch`].
-    pub fn take_power_requests(&self) -> Vec<PowerRequest> {
+    pub(crate) fn take_power_requests(&self) -> Vec<PowerRequest> {
         std::mem::take(&mut self.state().power_requests)
     }
 
@@ -368,7 +372,7 @@ impl System {
     }
 
     /// Simulates a power failure after the process has ended, unless the process was only killed.
-    pub fn switch_off(&self) {
+    pub(crate) fn switch_off(&self) {
         let mut state = self.state();
         (state.paused, state.blocker) = (None, None);
         state.outgoing.clear();

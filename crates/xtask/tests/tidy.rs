@@ -67,15 +67,15 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("conf", "totem node"),
         ("runtime", "map totem node conf"),
         ("ringwright", "map totem node runtime replica"),
-        ("turmoil", "runtime faults"),
+        (
+            "turmoil",
+            "map totem node conf runtime ringwright faults step",
+        ),
         ("step", "map totem node conf faults"),
         ("run", "totem node scheduler conf step"),
         ("web", "step run conf"),
         ("model", "totem node step"),
-        (
-            "sims",
-            "map totem node conf runtime ringwright faults turmoil step",
-        ),
+        ("sims", "turmoil step"),
         ("daemon", "totem node scheduler conf runtime"),
         ("explain", "totem node scheduler conf runtime step run sims"),
         (

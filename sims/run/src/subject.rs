@@ -10,7 +10,7 @@ use std::path::Path;
 
 use ringwright_conf::term::Failure;
 use ringwright_step::scenario::Engine;
-use ringwright_step::scenario::master1::{MASTER1, REPORTED, reported_day};
+use ringwright_step::scenario::master1::{MASTER1, REPORTED, REPORTED_DAY};
 use ringwright_step::schedule::Schedule;
 use ringwright_step::script::text;
 use ringwright_step::{Implementation, Setup};
@@ -192,7 +192,7 @@ impl Subject {
     /// Returns the seed that runs if none is given: for `master1`, one that reproduces the reported split.
     pub fn default_seed(&self) -> u64 {
         if self.name == MASTER1.name {
-            reported_day(self.engine)
+            REPORTED_DAY
         } else {
             0
         }

@@ -360,7 +360,7 @@ fn a_resource_is_shown_running_during_a_cleanup() {
 }
 
 /// The monitor's result and the cleanup cross on the ring: the others receive the result after the cleanup.
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_concurrent_cleanup_keeps_the_monitor() {
     for delay in (150..250).map(|tenths| Duration::from_micros(tenths * 100)) {
         let mut c = settled(3);

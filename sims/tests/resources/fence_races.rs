@@ -140,14 +140,14 @@ fn delays() -> Vec<(&'static str, String)> {
     ]
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn every_kind_of_delay_decides_the_race() {
     for (parameters, text) in delays() {
         assert_winner(true, "transport: udpu", BOTH_WAYS, parameters, &text);
     }
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_delay_decides_the_race_after_every_kind_of_cut() {
     let cuts: [Cut; 4] = [
         BOTH_WAYS,
@@ -184,6 +184,8 @@ fn a_random_delay_lets_either_node_win() {
     let winners: Vec<_> = (0..8)
         .flat_map(|seed| {
             let mut c = pair("transport: udpu", 1, seed, "pcmk_delay_max=30s", "");
+            // The delay is derived from the time, which on event loops is the same with each seed.
+            c.pass(Duration::from_secs(seed));
             // Node 1 would always lose without the delay.
             let handicap = ("p reboot n2".into(), Duration::from_secs(5));
             c.environment().delays.extend([handicap]);
@@ -296,7 +298,7 @@ const PRIORITIES: &[(bool, &str)] = &[
     ),
 ];
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn every_kind_of_priority_decides_the_race() {
     for (is_delayed, text) in PRIORITIES {
         let text = text.replace("@t", "%").replace('@', "ocf:pacemaker:Dummy");

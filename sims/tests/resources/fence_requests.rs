@@ -37,7 +37,7 @@ fn an_online_node_is_fenced_once_on_request() {
     assert_eq!(past[0].failure, None);
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_request_to_fence_ends_when_it_fails() {
     let mut c = running(&device("p1", &[]));
     c.environment().inert_devices = true;

@@ -64,7 +64,7 @@ fn fail_over(
     (c, lost..end)
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     let seeds = crate::seeds::selected(12);
     let (mut late, mut slow_rings) = (Vec::new(), 0);
@@ -178,7 +178,7 @@ fn a_stop_that_hangs_without_a_lease_is_tried_again() {
     );
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_round_trip_that_jumps_to_300_ms_costs_no_address() {
     for (nodes, totem) in [
         (3, "transport: knet"),

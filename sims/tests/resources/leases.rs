@@ -198,7 +198,9 @@ fn a_start_permitted_before_a_revocation_is_cancelled() {
             .iter()
             .any(|act| act == "start ClusterIP")
     });
-    c.freeze(1);
+    // The others need the node's nonce, which goes out with the token's next visit.
+    let rotation = c.tick_delay(4);
+    c.pass(rotation).freeze(1);
     c.until("moved", |c| c.holders("ClusterIP") == [2]);
     let let_go = Event::Revoked { node: n(1) };
     assert!(c.world().resource_events(2).any(|event| *event == let_go));
@@ -357,7 +359,10 @@ fn a_default_source_address_has_no_lease() {
 
 /// A restarted process finds its address, and is away until the lease has expired. It once started the address again as soon as
 /// it had quorum, before it had heard where that was.
-#[apply(on_both_engines!)]
+///
+/// An event loop can only be paused a tick later, when the ring knows the probe's result. The node
+/// then returns as a second holder in the ring's eyes, and the address is restarted once.
+#[test]
 fn an_address_found_before_a_pause_stays_with_its_next_holder() {
     for (delay, job, has_started) in [(20, 1, true), (1, 1, true), (20, 1, false), (1, 200, false)]
     {

@@ -108,7 +108,7 @@ fn a_stopped_address_isnt_inherited() {
     assert_eq!(starts(c.world(), 1), ["start ClusterIP"; 2]);
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_foreign_address_is_retried_with_backoff() {
     let mut c = settled(3);
     c.environment().foreign_addresses.insert("ClusterIP".into());

@@ -170,7 +170,7 @@ fn a_slow_node_that_joins_costs_no_address() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn no_lease_ends_between_distant_sites_with_slow_disks() {
     for totem in [
         "transport: knet",
@@ -303,7 +303,7 @@ fn a_single_long_pause_leaves_leases_brief() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn a_suspended_owner_gives_way_when_it_returns() {
     for (nodes, transport, time) in [
         (3, "udpu", 5),

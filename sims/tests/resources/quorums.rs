@@ -174,7 +174,7 @@ fn a_paused_device_and_a_restarted_server_give_no_second_holder() {
     }
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn the_holder_keeps_its_address_while_the_device_waits_for_the_other_node() {
     let faults: [fn(&mut ScriptedCluster); 3] =
         [|c| power_off(c, 2), |c| _ = c.crash(2), |c| _ = c.freeze(2)];

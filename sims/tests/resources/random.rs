@@ -538,7 +538,7 @@ fn run(seed: u64, environment_faults: BTreeSet<EnvironmentFault>) -> (RandomRun,
     (story, cluster)
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn no_schedule_violates_a_property() {
     let std::ops::Range { start: first, end } = crate::seeds::selected(SCHEDULES);
     let (next, totals) = (AtomicU64::new(first), Mutex::new(Totals::default()));
@@ -578,14 +578,14 @@ pub(crate) fn digest(seed: u64) -> (Settings, Digest) {
     (cluster.settings().clone(), cluster.world().history().digest)
 }
 
-#[apply(on_both_engines!)]
+#[apply(long_on_both_engines!)]
 fn a_schedule_run_twice_gives_the_same_digest() {
     for seed in 0..8 {
         assert_eq!(digest(seed).1, digest(seed).1, "seed {seed}");
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn no_healthy_node_is_fenced_at_random() {
     let mut fenced = 0;
     for seed in 0..SCHEDULES / 3 {

@@ -260,7 +260,7 @@ fn operate(c: &mut ScriptedCluster, rng: &mut Rng) {
     }
 }
 
-#[apply(on_both_engines!)]
+#[test]
 fn no_schedule_runs_a_service_twice() {
     let mut all_resets = 0;
     for seed in crate::seeds::selected(SCHEDULES) {

@@ -204,7 +204,7 @@ async fn polite() -> turmoil::Result {
         _ = (
             stream.try_write(b"bye"),
             socket.try_send_to(b"bye", "peer:1"),
-        )
+        );
     });
     pending::<()>().await;
     drop((local, plain));

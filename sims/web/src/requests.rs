@@ -10,8 +10,8 @@ use ringwright_run::pages::html::{self, Page};
 use ringwright_run::pages::{figure, story};
 use ringwright_run::{SIM_RUN, Subject};
 use ringwright_step::convergence::TotemCluster;
-use ringwright_step::scenario::master1::{MASTER1, REPORTED, reported_day};
-use ringwright_step::scenario::{Engine, Options, REPORT, REPORT_NAMES};
+use ringwright_step::scenario::master1::{MASTER1, REPORTED, REPORTED_DAY};
+use ringwright_step::scenario::{Options, REPORT, REPORT_NAMES};
 use ringwright_step::script::text;
 use ringwright_step::{Implementation, Settings, Setup, Step};
 use serde::Deserialize;
@@ -61,7 +61,7 @@ pub(crate) fn answer(request: &[u8]) -> Result<Value, Failure> {
 }
 
 fn start() -> Value {
-    let case = MASTER1.case(reported_day(Engine::Step), &Options::new(REPORTED));
+    let case = MASTER1.case(REPORTED_DAY, &Options::new(REPORTED));
     json!({
         "style": html::style(),
         "patterns": figure::PATTERNS,

@@ -228,7 +228,8 @@ impl ScriptedCluster {
         self.apply(&ScriptCommand::Inject {
             to: NodeId(to),
             bytes,
-        })
+        });
+        self.await_loops()
     }
 
     /// Sends a message of `len` bytes from a node's process 1.
@@ -285,7 +286,7 @@ impl ScriptedCluster {
     /// Runs until the world has settled, with everything delivered; see [`check::settled`].
     pub fn until_settled(&mut self) -> Duration {
         let settings = self.settings.clone();
-        self.until("a settled cluster", |world| {
+        self.await_loops().until("a settled cluster", |world| {
             check::settled::check(world, &settings).is_ok()
                 && check::settled::is_delivered_everywhere(world.history())
         })
@@ -310,8 +311,22 @@ impl ScriptedCluster {
         let is_missing =
             |node| self.world.status(node).is_some() && self.world.node(node).is_none();
         if self.settings.ids().into_iter().any(is_missing) {
+            self.await_loops();
+        }
+    }
+
+    /// Gives event loops the time to notice the commands so far. A sans-IO node needs none.
+    fn await_loops(&mut self) -> &mut Self {
+        if self.world.has_event_loops() {
             self.pass(TICK * 2);
         }
+        self
+    }
+
+    /// Returns how much longer `hops` datagrams in a row take on event loops, which run in ticks.
+    #[must_use]
+    pub fn tick_delay(&self, hops: u32) -> Duration {
+        TICK * hops * u32::from(self.world.has_event_loops())
     }
 
     /// Runs until a condition holds, but no longer than `time`. Returns true if it holds.

@@ -49,6 +49,9 @@ struct Endpoint {
     /// Decides which host answers this machine first if two have the same address. It is a separate generator, so that a seed has the same
     /// winners whatever the daemons send.
     races: Rng,
+    /// The machines at which a second owner of this machine's addresses answers first; `None` if
+    /// that is a race.
+    misled: Option<Vec<NodeId>>,
     /// The sockets of the running daemon.
     sockets: Vec<Socket>,
     /// The packets that are queued while the machine is stalled; `None` while it runs.
@@ -93,6 +96,7 @@ impl Network {
                 interface: Interface::new(addresses),
                 neighbours: Neighbours::default(),
                 races: Rng::new(seed.wrapping_mul(2 * u64::from(node.0) + 1)),
+                misled: None,
                 sockets: Vec::new(),
                 waiting: None,
             };
@@ -205,6 +209,11 @@ impl Network {
                 self.duplicate_addresses.remove(&address);
             }
         }
+    }
+
+    /// Decides at which machines a second owner of this machine's addresses answers first.
+    pub(crate) fn mislead(&mut self, of: NodeId, misled: Vec<NodeId>) {
+        self.endpoint(of).misled = Some(misled);
     }
 
     /// Clears a machine's neighbour table.
@@ -393,6 +402,11 @@ impl Network {
             let owner = match owners[..] {
                 [] => return None,
                 [owner] => owner,
+                [Owner::Machine(node), Owner::Outside]
+                    if let Some(misled) = &stations[&node].misled =>
+                {
+                    owners[usize::from(misled.contains(&from))]
+                }
                 _ => *races.pick(&owners),
             };
             neighbours.learn(address, owner);

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use super::starts::START;
-use super::{Case, CaseBuilder, Engine, Options, Scenario, ScenarioText};
+use super::{Case, CaseBuilder, Options, Scenario, ScenarioText};
 use crate::implementation::Implementation;
 use crate::script::ScriptCommand;
 
@@ -23,17 +23,7 @@ pub const MASTER1: Scenario = Scenario {
 pub const REPORTED: Implementation = Implementation::Corosync2_4_3;
 
 /// A seed that reproduces the report: the duplicate address exists from the start, and only master2 and master3 come together.
-/// It is for the engine turmoil.
-pub const REPORTED_DAY: u64 = 1;
-
-/// Returns the seed that reproduces the report on an engine. The engines draw their delays differently, so their days differ.
-#[must_use]
-pub fn reported_day(engine: Engine) -> u64 {
-    match engine {
-        Engine::Step => 134,
-        Engine::Turmoil => REPORTED_DAY,
-    }
-}
+pub const REPORTED_DAY: u64 = 134;
 
 /// A seed with a worse outcome than the report's: the duplicate address appears after all three have met, and `two_node` makes both sides
 /// quorate.

@@ -18,6 +18,7 @@ use crate::implementation::{Implementation, InterfacePoll, Libknet, PollOutcome}
 use crate::script::{QdeviceChange, ScriptCommand, Store};
 use crate::settings;
 use crate::start::{Boot, Start};
+use crate::world::World;
 
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -38,6 +39,8 @@ impl Step {
         host.daemon = Daemon::Loads(now + late);
         if store == Store::Lost {
             self.order(id, Order::WipeDisk);
+            // Only the ring's state is meant to be lost, so the loop gets its resources back.
+            self.resources.executor(id).written = None;
         }
         self.history
             .record(now, incarnation, RecordKind::Started(store));
@@ -154,6 +157,18 @@ impl Step {
     pub fn kill(&mut self, id: NodeId) {
         self.record_command(&ScriptCommand::Crash(id));
         self.end_with(id, RecordKind::Crashed, UnsyncedWrites::Cached);
+    }
+
+    /// Takes a machine's power away. Unlike after the command `crash`, the machine answers nothing
+    /// and holds nothing. It needs the command `up` before its next start.
+    pub fn power_off(&mut self, id: NodeId) {
+        self.record_command(&ScriptCommand::Crash(id));
+        if self.host(id).is_off() {
+            // The page cache has outlived the process.
+            self.order(id, Order::End(UnsyncedWrites::AtRisk));
+        }
+        self.switch_off(id, false);
+        self.apply(&ScriptCommand::Down(id));
     }
 
     fn end_with(&mut self, id: NodeId, how: RecordKind, writes: UnsyncedWrites) {

@@ -102,7 +102,7 @@ impl World for Step {
     fn new(settings: &Settings) -> Self {
         match hosted::loops_of_thread() {
             Some(loops) => Self::with_event_loops(settings, |seed| loops(settings, seed)),
-            None => Self::create(settings, Rng::new(settings.seed), None),
+            None => Self::create(settings, None),
         }
     }
 
@@ -213,12 +213,13 @@ impl Step {
         settings: &Settings,
         loops: impl FnOnce(u64) -> Box<dyn EventLoops>,
     ) -> Self {
-        let mut rng = Rng::new(settings.seed);
-        let loops = Loops::new(loops(rng.bits()), settings);
-        Self::create(settings, rng, Some(loops))
+        // The loops have a generator of their own, so a seed draws the same network without them.
+        let loops = loops(Rng::new(!settings.seed).bits());
+        Self::create(settings, Some(Loops::new(loops, settings)))
     }
 
-    fn create(settings: &Settings, mut rng: Rng, loops: Option<Loops>) -> Self {
+    fn create(settings: &Settings, loops: Option<Loops>) -> Self {
+        let mut rng = Rng::new(settings.seed);
         let host = |node| {
             let machine = settings
                 .setup
@@ -275,6 +276,14 @@ impl Step {
     #[must_use]
     pub fn is_paused(&self, node: NodeId) -> bool {
         self.hosts.get(&node).is_some_and(|host| host.paused)
+    }
+
+    /// Like the command `twin`, but without a race: from now on, the second owner answers first at
+    /// the `misled` machines, and last at all others.
+    pub fn duplicate_address(&mut self, of: NodeId, misled: Vec<NodeId>) {
+        self.apply(&ScriptCommand::Twin { of, on: true });
+        self.apply(&ScriptCommand::Forget(self.settings.ids()));
+        self.network.mislead(of, misled);
     }
 
     /// Returns the traffic of all daemons so far.

@@ -32,7 +32,7 @@ use crate::system::System;
 const STATE_DIRECTORY: &str = "/var/lib/corosync";
 
 /// A task that runs beside each daemon's node, with the handle to its event loop.
-pub type Application = Rc<dyn Fn(NodeId, NodeHandle) -> BoxFuture<'static, ()>>;
+pub(super) type Application = Rc<dyn Fn(NodeId, NodeHandle) -> BoxFuture<'static, ()>>;
 
 /// What the hosts run.
 #[derive(Clone)]

@@ -32,6 +32,9 @@ enum Subject {
     Store,
 }
 
+/// A request, and the channel for its answer.
+type Waiting = (Subject, oneshot::Sender<Input>);
+
 /// A process's connection to the engine.
 #[derive(Clone, Debug)]
 pub(super) struct Engine {
@@ -40,7 +43,7 @@ pub(super) struct Engine {
     /// The channel that the engine reads after each tick.
     reports: mpsc::Sender<(Incarnation, Report)>,
     /// The requests that wait for their answers, oldest first.
-    waiting: Arc<Mutex<Vec<(Subject, oneshot::Sender<Input>)>>>,
+    waiting: Arc<Mutex<Vec<Waiting>>>,
     /// The next id for an attempt whose own id the executor isn't told. It counts down, so that it
     /// never meets the manager's ids.
     next_attempt: Arc<AtomicU64>,
@@ -92,7 +95,7 @@ impl Engine {
                 resource, until, ..
             } => Subject::Renewal(resource.clone(), *until),
             Input::Stored(_) => Subject::Store,
-            other => unreachable!("{other:?} is no answer"),
+            Input::Change { .. } => unreachable!("a change is no answer"),
         };
         let mut waiting = self.waiting.lock().expect("no panic");
         if let Some(index) = waiting.iter().position(|(known, _)| *known == subject) {

@@ -28,8 +28,8 @@ use super::daemon::{self, Application, Call, Program, Start};
 use super::executor::Engine;
 use crate::disk::Files;
 use crate::hosts::OPEN_PAUSE;
-use crate::panics;
 use crate::system::{Delivery, EPOCH, Outgoing, System};
+use crate::{panics, recorder};
 
 /// The longest simulated time, which no test reaches.
 const DURATION_MAX: Duration = Duration::from_hours(1000);
@@ -121,6 +121,11 @@ impl Loops {
         }
     }
 
+    /// Returns a machine's operating system.
+    pub(super) fn system(&self, node: NodeId) -> System {
+        self.hosts[&node].system.clone()
+    }
+
     fn launch(&mut self, node: NodeId, process: Process) {
         let host = self.hosts.get_mut(&node).expect("a machine");
         let engine = Engine::new(process.incarnation, self.report_sender.clone());
@@ -149,6 +154,8 @@ impl Loops {
         host.system
             .set_keeps_power(writes == UnsyncedWrites::Cached);
         host.system.switch_off();
+        let (now, name) = (self.sim.elapsed(), &host.system.name);
+        recorder::with(|recorder| recorder.work.resources.end_process(now, name));
     }
 
     /// Cuts turmoil's own network wherever the machines are cut off.

@@ -230,23 +230,21 @@ fn excerpt(run: &Run) -> Vec<String> {
             counted(lines.len(), "line")
         )
     });
-    let rows = shown.into_iter().map(|at| {
-        let Line {
-            first,
-            text,
-            hosts,
-            count,
-        } = &lines[at];
-        let times = if *count > hosts.len() {
-            format!(" ({count} times)")
-        } else {
-            String::new()
-        };
-        let hosts = hosts.iter().copied().collect::<Vec<_>>().join(" ");
-        cut(&format!(
-            " {:7.3} s  {hosts:8}  {text}{times}",
-            first.time.as_secs_f64()
-        ))
-    });
+    let rows = shown.into_iter().map(|at| row(&lines[at]));
     title.into_iter().chain(rows).collect()
+}
+
+/// Returns a line of the short timeline as text.
+fn row(line: &Line<'_>) -> String {
+    let times = if line.count > line.hosts.len() {
+        format!(" ({} times)", line.count)
+    } else {
+        String::new()
+    };
+    let hosts = line.hosts.iter().copied().collect::<Vec<_>>().join(" ");
+    let seconds = line.first.time.as_secs_f64();
+    cut(&format!(
+        " {seconds:7.3} s  {hosts:8}  {}{times}",
+        line.text
+    ))
 }

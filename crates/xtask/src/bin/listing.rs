@@ -90,6 +90,8 @@ fn list(docs: &Path, name: &str) -> Result<String> {
         };
         origin == name
             || !origin.starts_with("ringwright")
+            // A test of `ringwright` names this type by that crate, whose listing has it.
+            || word == "ringwright::builder::Builder"
             || foreign
                 .iter()
                 .any(|path| path[0] == origin && has_name(path))
