@@ -6,6 +6,12 @@ use core::time::Duration;
 use crate::format::message::Consent;
 use crate::founding::Creation;
 
+/// Reports don't wait for comparisons that are rarer than this. A voter counts as unhealthy if an
+/// entry isn't reported as stored within 2 s.
+const REPORT_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Reports only wait for a comparison while they cover fewer commands or entries than this.
+pub(crate) const FEW_UNREPORTED: u64 = 16;
+
 /// The settings of a replica.
 ///
 /// ```
@@ -216,6 +222,13 @@ impl Config {
     pub fn with_comparisons(mut self, pause: Option<Duration>) -> Self {
         self.comparison_pause = pause;
         self
+    }
+
+    /// Returns how long a report without news of trouble may wait for the next comparison, with
+    /// which it then shares its datagrams. A comparison begins within one and a half pauses.
+    pub(crate) fn report_patience(&self) -> Duration {
+        let pause = self.comparison_pause.unwrap_or_default();
+        pause.min(REPORT_PAUSE_MAX) * 8 / 5
     }
 
     /// Sets the agreed time that the initial state has already seen, as after a restore. Default: zero.

@@ -3,6 +3,9 @@
 //! While a replica waits for other members, it *checks* their records once a period. Silence is counted in checks, so a member that was
 //! paused itself suspects nobody. A node that answers pings may still have left the term. So after a change of the members, or if the
 //! commits stop, the replica sends *probes* of its own, and then only the answers to these probes count.
+//!
+//! An acknowledgement shows as much as the answer to a ping. So a command that comes alone, and is
+//! acknowledged and committed in the usual time, needs no pings.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -27,6 +30,11 @@ const STALLED_CHECKS: u32 = 5;
 /// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost pings, a stall of 75 ms, or
 /// an extra 8 ms on each answer are enough.
 const EXCESS: Duration = Duration::from_millis(250);
+/// Calls that are closer together than this overlap or soon will, so that their acknowledgements
+/// would hide a slow sequencer. They are accompanied by pings.
+const CALL_GAP: Duration = Duration::from_millis(100);
+/// After a late or missing acknowledgement, all calls are accompanied by pings for this long.
+const DOUBT_TIME: Duration = Duration::from_secs(2);
 /// A member remembers an *alarm* for this long. An alarm means that the member has left a term because other members were silent or slow.
 const ALARM_MEMORY: Duration = Duration::from_secs(10);
 /// This many recent alarms are normal. Each further one doubles the tolerance, at most [`DOUBLINGS_MAX`] times.
@@ -129,6 +137,14 @@ pub(crate) struct Probes {
     call_checks: u32,
     /// True if the sequencer's delays are approaching the limit, so that the checks continue.
     is_wary: bool,
+    /// When this member last issued a command or a read.
+    called_at: Option<Duration>,
+    /// Until when each check has the sequencer compared with the other voters.
+    compares_until: Duration,
+    /// The number of checks for which the latest late call still counts against the sequencer.
+    late_checks: u32,
+    /// What that call stands for: the delays of the pings that it went without.
+    late_excess: Duration,
 }
 
 impl Probes {
@@ -138,8 +154,15 @@ impl Probes {
     }
 
     /// This member has issued a command or a read.
-    pub(crate) fn on_call(&mut self) {
+    pub(crate) fn on_call(&mut self, now: Duration) {
         (self.idle_checks, self.call_checks) = (Some(0), ROUNDS);
+        if self
+            .called_at
+            .replace(now)
+            .is_some_and(|at| now < at + CALL_GAP)
+        {
+            self.compares_until = self.compares_until.max(now + CALL_GAP);
+        }
     }
 
     /// Returns when the next check is due, if one is. `waits` is true if this member still waits for others.
@@ -164,7 +187,8 @@ impl Probes {
         }
     }
 
-    /// Ends a check: has the voters and the sequencer pinged, and returns the nodes to probe. The `suspected` nodes are always probed.
+    /// Ends a check: has the other members pinged if there is a reason, and returns the nodes to
+    /// probe. The `suspected` nodes are always probed.
     pub(crate) fn end_check(
         &mut self,
         now: Duration,
@@ -173,16 +197,19 @@ impl Probes {
         voters: &Voters,
         suspected: &BTreeSet<u32>,
     ) -> BTreeSet<u32> {
-        let mut watched = voters.nodes();
-        watched.insert(sequencer);
+        // A follower only judges the sequencer.
+        let watched = if sequencer == me {
+            voters.nodes()
+        } else {
+            [sequencer].into()
+        };
         let scale = u32::try_from(voters.len().div_ceil(VOTERS_MAX)).unwrap_or(1);
-        self.period = PERIOD
-            * scale
-            * if voters.contains(me) {
-                1
-            } else {
-                NON_VOTER_FACTOR
-            };
+        let factor = if voters.contains(me) {
+            1
+        } else {
+            NON_VOTER_FACTOR
+        };
+        let last_period = core::mem::replace(&mut self.period, PERIOD * scale * factor);
         let probes_all =
             core::mem::take(&mut self.is_requested) || self.stalled_checks >= STALLED_CHECKS;
         self.stalled_checks = if probes_all {
@@ -190,22 +217,42 @@ impl Probes {
         } else {
             self.stalled_checks + 1
         };
-        let mut probed = BTreeSet::new();
+        let (mut probed, mut is_anyone_quiet) = (BTreeSet::new(), false);
         for &node in watched.union(suspected).filter(|it| **it != me) {
             let silence = self.members.entry(node).or_default();
+            let rivals = (node == sequencer).then_some(voters);
+            let is_quiet = last_period * silence.checks > peers.answer_time(node, rivals);
+            is_anyone_quiet |= is_quiet;
+            // Once a call is acknowledged, its sequencer may only be waiting for the disks.
+            let is_unanswered = |at| !peers.has_answered_since(node, at);
+            if is_quiet && self.called_at.is_some_and(is_unanswered) {
+                // The other voters have to confirm at least half of the limit by their own pings.
+                if now >= self.compares_until {
+                    self.late_checks = ROUNDS;
+                    self.late_excess = EXCESS / 4 * silence.checks.min(2);
+                }
+                self.compares_until = now + DOUBT_TIME;
+            }
             silence.checks = silence.checks.saturating_add(1);
             silence.is_probed |= probes_all || suspected.contains(&node);
             probed.extend(silence.is_probed.then_some(node));
-            if sequencer == me || node == sequencer {
-                self.period = self.period.max(peers.ping_time(node) / 2);
-            }
+            self.period = self.period.max(peers.ping_time(node) / 2);
         }
-        peers.watch(now, &watched, self.period);
         // The sequencer's own calls don't count: no follower suffers if only the sequencer is busy.
-        if self.call_checks > 0 && sequencer != me {
-            peers.ask_to_compare(&watched, sequencer);
+        let has_calls = self.call_checks > 0 && sequencer != me;
+        let mut is_lossy = || {
+            let timed_out_at = peers.path(sequencer).timed_out_at;
+            timed_out_at.is_some_and(|at| now < at + DOUBT_TIME)
+        };
+        if has_calls && (self.is_wary || now < self.compares_until || is_lossy()) {
+            let compared = &watched | &voters.nodes();
+            peers.watch(now, &compared, self.period);
+            peers.ask_to_compare(&compared, sequencer);
+        } else if is_anyone_quiet || !probed.is_empty() {
+            peers.watch(now, &watched, self.period);
         }
         self.first_at.get_or_insert(now);
+        self.late_checks = self.late_checks.saturating_sub(1);
         (self.last_at, self.call_checks) = (now, self.call_checks.saturating_sub(1));
         self.idle_checks = Some(self.idle_checks.unwrap_or(0).saturating_add(1));
         probed
@@ -244,8 +291,9 @@ impl Probes {
         let excess = since.map_or(Duration::ZERO, |since| {
             peers.own_excess(now, since, sequencer, voters)
         });
-        let limit = EXCESS * tolerance;
-        self.is_wary = excess > limit / 16;
+        let is_late = self.late_checks > 0 && since.is_some();
+        let limit = (EXCESS * tolerance).saturating_sub(self.late_excess * u32::from(is_late));
+        self.is_wary = is_late || excess > limit / 16;
         excess > limit
             && voters.is_majority(|node, _| {
                 node == me || peers.reported_excess(node, sequencer, voters) > limit
@@ -271,7 +319,7 @@ mod tests {
                 nodes[to as usize - 1].on_datagram(now, from, &bytes);
             }
             if probes.due(true) <= Some(now) {
-                probes.on_call();
+                probes.on_call(now);
                 probes.end_check(now, &mut nodes[0], (1, 2), &voters, &BTreeSet::new());
             }
             for (from, peers) in (1..).zip(&mut nodes) {

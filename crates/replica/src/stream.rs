@@ -145,6 +145,7 @@ impl Outgoing {
         let at = if is_overdue {
             // One segment is enough, because its acknowledgement shows which others are lost.
             self.timeouts += 1;
+            path.timed_out_at = Some(now);
             0
         } else if self.in_flight >= window {
             return None;

@@ -18,6 +18,7 @@ mod service;
 mod sick;
 mod stateful_set;
 mod time;
+mod traffic;
 mod votes;
 
 use std::cell::{Cell, RefCell};

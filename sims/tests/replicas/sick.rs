@@ -184,6 +184,31 @@ fn a_sequencer_that_moves_away_is_replaced() {
 }
 
 #[test]
+fn a_lone_command_finds_a_sequencer_that_is_paused_or_far() {
+    for is_paused in [true, false] {
+        let mut lab = Lab::new(3, 1);
+        let lists = lab.lists::<3>();
+        lab.add(&lists[0], "first").unwrap();
+        lab.pass(ms(5000));
+        if is_paused {
+            lab.hosts.pause(&name(1));
+        } else {
+            lab.move_away(1, ms(20));
+        }
+        let begun = lab.sim.elapsed();
+        for at in [1, 2] {
+            let replica = lists[at].1.clone();
+            lab.begin(lists[at].0, async move |_| {
+                replica.apply("lone".into()).await
+            });
+        }
+        lab.until(|lab| lab.sequencer(&lists[1]).is_some_and(|id| id != 1));
+        let took = lab.sim.elapsed().saturating_sub(begun);
+        assert!(took < ms(if is_paused { 150 } else { 300 }), "{took:?}");
+    }
+}
+
+#[test]
 fn the_tenth_sequencer_that_dies_is_replaced_as_fast_as_the_first() {
     let mut lab = Lab::new(3, 1);
     let mut lists = lab.lists::<3>();

@@ -63,7 +63,7 @@ struct Peer {
     path: Path,
     /// When the peer last answered a ping or acknowledged a segment.
     answered_at: Option<Duration>,
-    /// The round trip of the last ping. A sudden increase is capped.
+    /// The round trip of the last ping, or of a quicker segment since. A sudden increase is capped.
     ping_time: Option<Duration>,
     /// Until when the rounds include the peer.
     watched_until: Duration,
@@ -160,16 +160,20 @@ impl Peers {
                     if !also.is_empty() {
                         self.watch(now, &also, period.clamp(PERIOD, PERIOD_MAX));
                     }
+                    let rounds = self.rounds_with(also.iter().copied(), Duration::ZERO);
                     let delays = also
                         .iter()
-                        .map(|node| (*node, self.total_delay(now, *node, self.rounds.iter())))
+                        .map(|node| (*node, self.total_delay(now, *node, rounds.iter().copied())))
                         .collect();
                     self.push(from, &Frame::Pong { sent, delays });
                 }
                 Frame::Pong { sent, delays } => self.on_pong(now, from, sent, delays),
                 Frame::Replica(channel, body) => {
-                    if let (Body::Ack(_), Some(peer)) = (&body, self.records.get_mut(&from)) {
+                    if let (Body::Ack(ack), Some(peer)) = (&body, self.records.get_mut(&from)) {
                         peer.answered_at = Some(now);
+                        // Pings may be rare, and an old, slow ping must not slow the checks down.
+                        let round_trip = now.saturating_sub(ack.echo.saturating_add(ack.delay));
+                        peer.ping_time = peer.ping_time.map(|time| time.min(round_trip));
                     }
                     packets.push(Packet {
                         channel: u64::from_le_bytes(channel),
@@ -311,6 +315,20 @@ impl Peers {
             })
     }
 
+    /// Returns how long a node's acknowledgement may take, unless the node is slower than before,
+    /// or slower than a majority of the other `voters`.
+    pub(crate) fn answer_time(&self, node: u32, voters: Option<&Voters>) -> Duration {
+        let time = |other| {
+            if other == self.me {
+                Duration::ZERO
+            } else {
+                self.ping_time(other)
+            }
+        };
+        let majority = voters.and_then(|voters| majority_delay(node, voters, time));
+        majority.map_or(time(node), |delay| delay.min(time(node))) * 5 / 4 + ACK_DELAY
+    }
+
     pub(crate) fn has_answered_since(&self, node: u32, time: Duration) -> bool {
         self.records
             .get(&node)
@@ -325,6 +343,19 @@ impl Peers {
     /// Returns since when this node has been under load, if it is.
     pub(crate) fn loaded_since(&self, now: Duration) -> Option<Duration> {
         (now < self.load.until).then_some(self.load.since)
+    }
+
+    /// Returns the rounds since a time that included all these nodes. A round that only pinged the
+    /// sequencer would add to the sequencer's delays alone.
+    fn rounds_with(&self, nodes: impl Iterator<Item = u32>, since: Duration) -> Vec<&Round> {
+        let first = self.rounds.partition_point(|round| round.sent < since);
+        let mut rounds = None;
+        for node in nodes.filter(|node| *node != self.me) {
+            rounds
+                .get_or_insert_with(|| self.rounds.range(first..).collect::<Vec<_>>())
+                .retain(|round| round.delays.contains_key(&node));
+        }
+        rounds.unwrap_or_default()
     }
 
     fn total_delay<'a>(
@@ -355,11 +386,9 @@ impl Peers {
         sequencer: u32,
         voters: &Voters,
     ) -> Duration {
-        let rounds = self
-            .rounds
-            .range(self.rounds.partition_point(|it| it.sent < since)..);
+        let rounds = self.rounds_with(voters.iter().map(|(node, _)| node), since);
         excess(sequencer, voters, |node| {
-            self.total_delay(now, node, rounds.clone())
+            self.total_delay(now, node, rounds.iter().copied())
         })
     }
 
@@ -377,10 +406,20 @@ impl Peers {
 /// Returns by how much the sequencer's total delay exceeds five quarters of that of the slowest voter that a majority without the sequencer
 /// would need. So neither a slow network nor a stall of the whole machine counts against the sequencer.
 fn excess(sequencer: u32, voters: &Voters, total: impl Fn(u32) -> Duration) -> Duration {
-    let others = voters.iter().filter(|(node, _)| *node != sequencer);
-    let mut totals: Vec<_> = others.map(|(node, _)| total(node)).collect();
-    totals.sort_unstable();
-    totals.get(voters.len() / 2).map_or(Duration::ZERO, |it| {
-        total(sequencer).saturating_sub(it.saturating_mul(5) / 4)
+    majority_delay(sequencer, voters, &total).map_or(Duration::ZERO, |delay| {
+        total(sequencer).saturating_sub(delay.saturating_mul(5) / 4)
     })
+}
+
+/// Returns the delay of the slowest voter that a majority without the sequencer would need; `None`
+/// if there is no such majority.
+fn majority_delay(
+    sequencer: u32,
+    voters: &Voters,
+    delay: impl Fn(u32) -> Duration,
+) -> Option<Duration> {
+    let others = voters.iter().filter(|(node, _)| *node != sequencer);
+    let mut delays: Vec<_> = others.map(|(node, _)| delay(node)).collect();
+    delays.sort_unstable();
+    delays.get(voters.len() / 2).copied()
 }

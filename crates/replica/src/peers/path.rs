@@ -104,6 +104,8 @@ pub(crate) struct Path {
     pub(crate) reordering: Duration,
     /// When the path last reordered segments by about that much.
     reordered_at: Duration,
+    /// When a segment was last sent again because its acknowledgement was overdue.
+    pub(crate) timed_out_at: Option<Duration>,
     /// The bytes that each stream has in flight, by lane and channel. Streams with nothing in flight are left out.
     in_flight: VecMap<(Lane, u64), usize>,
 }

@@ -205,7 +205,7 @@ impl Commands {
 
         for batch in take(&mut self.batches) {
             if let Some(following) = shared.following.as_mut() {
-                following.probes.on_call();
+                following.probes.on_call(shared.now);
             }
             shared.request(Request::Commands(batch));
         }

@@ -1,7 +1,8 @@
 //! Compares what commands have done on the members, so that an `apply` that isn't deterministic is noticed.
 //!
 //! Shortly after it has applied commands, a member sends the digests of their replies. That names the command at fault. The
-//! module `comparing` finds the differences that no reply shows.
+//! module `comparing` finds the differences that no reply shows. While commands are rare and the
+//! state keeps up, their digests wait for that comparison, and share its datagrams.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -10,6 +11,7 @@ use core::time::Duration;
 use ringwright_map::VecMap;
 
 use crate::apply::Effect;
+use crate::config::FEW_UNREPORTED;
 use crate::format::message::{Digests, SignalKind};
 use crate::log::to_usize;
 use crate::output::{CommandExcerpt, Output};
@@ -33,8 +35,10 @@ pub(super) struct RecentDigests {
     index: u64,
     /// The index of the last command whose digest was sent.
     sent: u64,
-    /// When to send the next message with digests.
+    /// When to send the next message with digests, or to decide that it can wait.
     due: Option<Duration>,
+    /// When to send the digests that are waiting for a comparison, if none has come by then.
+    postponed_until: Option<Duration>,
     /// The members that have reported congestion with their digests, and until when each report counts.
     congested: VecMap<u32, Duration>,
     /// The first difference from each member.
@@ -82,7 +86,8 @@ impl RecentDigests {
 
     /// Returns when to call [`RecentDigests::on_timeout`].
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
-        self.congested.values().copied().chain(self.due).min()
+        let times = self.congested.values().copied().chain(self.due);
+        times.chain(self.postponed_until).min()
     }
 
     /// Forgets all digests, because the state is replaced.
@@ -98,10 +103,33 @@ impl RecentDigests {
 
     pub(super) fn on_timeout(&mut self, shared: &mut Shared, is_congested: bool) {
         self.congested.retain(|_, until| shared.now < *until);
-        if self.due.take_if(|at| *at <= shared.now).is_none() || shared.progress.is_invalid {
+        let mut is_due = self.postponed_until.is_some_and(|at| at <= shared.now);
+        if let Some(at) = self.due.take_if(|at| *at <= shared.now) {
+            let until = at + shared.config.report_patience().saturating_sub(DELAY);
+            // The others act on a report that this member is congested or stalled, or has loaded a
+            // snapshot, in which case it has no digests.
+            is_due |= is_congested
+                || shared.progress.stall.is_some()
+                || !(1..FEW_UNREPORTED).contains(&(self.unsent_count() as u64))
+                || *self.postponed_until.get_or_insert(until) <= shared.now;
+        }
+        if is_due {
+            self.send(shared, is_congested);
+        }
+    }
+
+    /// Sends the digests that the other members lack, if there are any.
+    pub(super) fn send_unsent(&mut self, shared: &mut Shared, is_congested: bool) {
+        if self.unsent_count() > 0 {
+            self.send(shared, is_congested);
+        }
+    }
+
+    fn send(&mut self, shared: &mut Shared, is_congested: bool) {
+        (self.due, self.postponed_until) = (None, None);
+        if shared.progress.is_invalid {
             return;
         }
-
         let first = self.commands.len().saturating_sub(self.unsent_count());
         let replies = self.commands.range(first..);
         let digests = Digests {
@@ -130,6 +158,10 @@ impl RecentDigests {
         }
         if let Some(hello) = shared.hellos.get_mut(&from) {
             hello.applied = hello.applied.max(other.reached);
+        }
+        // A member that is stalled has to know who is further, before anybody skips the command.
+        if other.reached < shared.progress.commands {
+            self.postponed_until = self.postponed_until.map(|_| shared.now);
         }
         // Members that are ahead may still have migrated different snapshots.
         if other.version != shared.config.version || shared.is_ahead() {

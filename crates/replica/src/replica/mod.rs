@@ -295,13 +295,15 @@ impl Replica {
                 .is_some_and(Sequencer::is_handing_over),
         );
         self.carry_out(next);
-        let is_congested = self
-            .applier
-            .backlog
-            .is_congested(self.shared.config.timeout);
+        let is_congested = self.is_congested();
         self.digests.on_timeout(&mut self.shared, is_congested);
         self.commands.fire_timer(&mut self.shared);
         self.advance();
+    }
+
+    fn is_congested(&self) -> bool {
+        let timeout = self.shared.config.timeout;
+        self.applier.backlog.is_congested(timeout)
     }
 
     /// Handles a packet from [`Peers::on_datagram`]. Returns false if a message in it can't be decoded.
@@ -481,6 +483,10 @@ impl Replica {
             &mut self.digests,
             batch,
         );
+        // The members that have got past the command answer this member's report with their own.
+        if self.shared.progress.stall.is_some() {
+            self.digests.note(now, Vec::new());
+        }
         self.carry_out(next);
         self.advance();
     }
@@ -521,6 +527,12 @@ impl Replica {
     /// Reports the result of an [`Output::Digest`]; `None` if the state has no digest.
     pub fn on_digested(&mut self, now: Duration, digest: Option<u64>) {
         self.shared.now = now;
+        // The state's digest goes to all members, so the reports that have waited go with it.
+        let is_congested = self.is_congested();
+        self.digests.send_unsent(&mut self.shared, is_congested);
+        if let Some(sequencer) = &mut self.sequencer {
+            sequencer.publish_stored();
+        }
         self.comparisons
             .on_digested(&mut self.shared, &mut self.digests, digest);
         self.advance();

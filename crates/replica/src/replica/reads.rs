@@ -130,7 +130,7 @@ impl Reads {
             acks: [(me, shared.disk)].into(),
             reads: take(&mut self.waiting),
         });
-        following.probes.on_call();
+        following.probes.on_call(shared.now);
         self.ask_voters(shared, sequencer);
     }
 

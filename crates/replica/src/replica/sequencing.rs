@@ -16,6 +16,7 @@ use super::comparing::Comparisons;
 use super::terms::Elector;
 use super::transition::Transition;
 use crate::clock::Reading;
+use crate::config::FEW_UNREPORTED;
 use crate::format::message::{
     Admission, Hello, Message, Proposal, ReadIndex, Request, Roster, TermMessage,
 };
@@ -93,6 +94,8 @@ pub(super) struct Sequencer {
     has_upgraded: bool,
     /// When to tell the followers what each of them has stored; `None` if they know.
     roster_due: Option<Duration>,
+    /// The index of the first entry since the last roster, and when it was appended.
+    first_unreported: Option<(u64, Duration)>,
     /// The nodes that issue commands.
     writers: Writers,
     /// `None` unless the role is being handed over.
@@ -104,10 +107,28 @@ pub(super) struct Sequencer {
 impl Sequencer {
     /// Schedules the roster to be sent to all followers, as soon as their streams can take it.
     fn publish_roster(&mut self) {
-        self.roster_due = None;
+        (self.roster_due, self.first_unreported) = (None, None);
         for follower in self.followers.values_mut() {
             follower.needs_roster = true;
         }
+    }
+
+    /// Tells the followers what each of them has stored, unless they know.
+    pub(super) fn publish_stored(&mut self) {
+        if self.roster_due.is_some() {
+            self.publish_roster();
+        }
+    }
+
+    /// Returns until when the roster can wait for a comparison. It can't if a member is behind the
+    /// others, because that member chooses its donor by the roster.
+    fn roster_deadline(&self, shared: &Shared) -> Option<Duration> {
+        let (index, appended_at) = self.first_unreported?;
+        let following = term(shared.following.as_ref());
+        let own = following.stored_by(shared.config.me);
+        let can_wait = following.stored.values().all(|(_, stored)| *stored == own)
+            && (index..index + FEW_UNREPORTED).contains(&own);
+        can_wait.then(|| appended_at + shared.config.report_patience())
     }
 
     /// Returns the admission under which the proposer follows its own term.
@@ -299,6 +320,8 @@ impl Sequencer {
                 .trim(shared.config.buffer_bytes, following.commit_index);
         }
         shared.tail.push(entry);
+        self.first_unreported
+            .get_or_insert((shared.tail.end().index, shared.now));
     }
 
     /// Records that a member has stored the log up to `index`.
@@ -313,7 +336,8 @@ impl Sequencer {
                 self.uncompared_since.get_or_insert(now);
                 self.publish_roster();
             } else if !self.followers.is_empty() {
-                self.roster_due.get_or_insert(align(now + ROSTER_DELAY));
+                let due = align(now + ROSTER_DELAY);
+                self.roster_due = Some(self.roster_due.map_or(due, |at| at.min(due)));
             }
         }
     }
@@ -405,7 +429,10 @@ impl Sequencer {
         let following = term(shared.following.as_ref());
         let (term, committed) = (following.term, following.commit_index);
         if self.roster_due.is_some_and(|at| at <= shared.now) {
-            self.publish_roster();
+            match self.roster_deadline(shared) {
+                Some(at) if at > shared.now => self.roster_due = Some(at),
+                _ => self.publish_roster(),
+            }
         }
         for (&node, follower) in &mut self.followers {
             if follower.is_paused {

@@ -53,7 +53,8 @@ pub struct Status {
     /// True if this node's state differs from another node's state, and isn't known to be the right one. It then gives no snapshot to
     /// other nodes, and makes no backup.
     pub is_in_doubt: bool,
-    /// For each voter and member, the number of entries that it hasn't stored in this term. Except on the sequencer, this may be 0.1 s old.
+    /// For each voter and member, the number of entries that it hasn't stored in this term. Except
+    /// on the sequencer, this may be 0.1 s old, or 1.6 s while all members have stored the same.
     pub lag: BTreeMap<NodeId, u64>,
     /// Whether this log still has everything that it has acknowledged.
     pub log_condition: LogCondition,
