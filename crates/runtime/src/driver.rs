@@ -204,11 +204,13 @@ impl<T: Transport> Driver<T> {
             self.settle_journal();
             self.check_conditions();
             self.sessions.flush();
+            let now = time::Instant::now();
             if let Some(node) = &self.node {
-                self.log.ring_counters(node.stack().engine().ring().stats());
+                self.log
+                    .ring_counters(now, node.stack().engine().ring().stats());
             }
-            self.log.summarize();
-            work_time += woken_at.elapsed();
+            self.log.summarize(now);
+            work_time += now - woken_at;
             if work_time >= WORK_TIME_MAX {
                 work_time = Duration::ZERO;
                 yield_now().await;
@@ -373,8 +375,9 @@ impl<T: Transport> Driver<T> {
 
     async fn handle_batch(&mut self) -> Result<(), Ended> {
         // The clock is read once for the whole batch, which takes less than a millisecond.
-        let now = self.clock.now();
+        let mut received_at = None;
         while let Some(datagram) = self.batch.pop_front() {
+            let now = *received_at.get_or_insert_with(|| self.clock.now());
             self.feed_at(now, Input::Datagram(datagram));
             self.handle_outputs().await?;
         }

@@ -74,8 +74,8 @@ pub(crate) struct Log {
 
 impl Log {
     /// Warns if the ring's counters show that packets get lost.
-    pub(crate) fn ring_counters(&mut self, stats: &ring::Stats) {
-        if let Some(rotations) = self.loss.measure(Instant::now(), stats) {
+    pub(crate) fn ring_counters(&mut self, now: Instant, stats: &ring::Stats) {
+        if let Some(rotations) = self.loss.measure(now, stats) {
             let style = Style::new(Level::WARN, "packet loss", REPEATABLE_LINES);
             self.write(style, rotations.to_string());
         }
@@ -133,16 +133,13 @@ impl Log {
     }
 
     /// Logs the summaries that are due, and warns if the first quorum is overdue.
-    pub(crate) fn summarize(&mut self) {
-        let is_overdue = |(since, _): &mut (Instant, _)| since.elapsed() >= FIRST_QUORUM_PATIENCE;
+    pub(crate) fn summarize(&mut self, now: Instant) {
+        let is_overdue = |(since, _): &mut (Instant, _)| now - *since >= FIRST_QUORUM_PATIENCE;
         if let Some((_, line)) = self.first_wait.take_if(is_overdue) {
             self.expects_quorum = true;
             warn!("still waiting for the first quorum: {line}");
         }
-        self.repeats
-            .due(Instant::now())
-            .into_iter()
-            .for_each(write_summary);
+        self.repeats.due(now).into_iter().for_each(write_summary);
     }
 
     /// Logs the remaining summaries at the end.

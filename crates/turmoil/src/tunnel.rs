@@ -37,6 +37,7 @@ impl Frames {
             self.0.len() - 1
         });
         let datagram = &mut self.0[at].1;
+        datagram.reserve(HEADER_LEN + bytes.len());
         datagram.put_u8(kind);
         datagram.put_u16(from);
         datagram.put_u16(to.port());

@@ -37,9 +37,8 @@ impl<T: Transport> Driver<T> {
         if self.node.is_none() {
             return;
         }
-        let now = self.clock.now();
         while let Some(request) = self.blocked_requests.pop_front() {
-            if let Some(refused) = self.try_request(now, request) {
+            if let Some(refused) = self.try_request(self.clock.now(), request) {
                 self.blocked_requests.push_front(refused);
                 return;
             }
@@ -54,6 +53,10 @@ impl<T: Transport> Driver<T> {
 
     /// Handles up to `max` waiting requests, and returns their number. Taking them together wakes the blocked senders only once.
     fn take_pending(&mut self, max: usize) -> usize {
+        // Polling an empty queue would replace the loop's waker in each turn.
+        if self.inbox.requests.is_empty() {
+            return 0;
+        }
         // No waker is needed here, because the loop registers its own when it waits.
         let mut context = Context::from_waker(Waker::noop());
         let requests = &mut self.inbox.requests;

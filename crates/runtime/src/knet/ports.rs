@@ -199,17 +199,18 @@ impl Ports {
 
     /// Waits until a socket is ready, an address changes, or binding is to be retried.
     pub(super) async fn ready(&mut self) {
+        // Most nodes have one link, and polling the others would cost time in each turn.
         let [e0, e1, e2, e3, e4, e5, e6, e7] = &self.ends;
         tokio::select! {
             biased;
-            () = e0.ready() => {}
-            () = e1.ready() => {}
-            () = e2.ready() => {}
-            () = e3.ready() => {}
-            () = e4.ready() => {}
-            () = e5.ready() => {}
-            () = e6.ready() => {}
-            () = e7.ready() => {}
+            () = e0.ready(), if e0.address.is_some() => {}
+            () = e1.ready(), if e1.address.is_some() => {}
+            () = e2.ready(), if e2.address.is_some() => {}
+            () = e3.ready(), if e3.address.is_some() => {}
+            () = e4.ready(), if e4.address.is_some() => {}
+            () = e5.ready(), if e5.address.is_some() => {}
+            () = e6.ready(), if e6.address.is_some() => {}
+            () = e7.ready(), if e7.address.is_some() => {}
             () = changed(&mut self.states) => {}
             () = sleep_until(self.retry) => {}
         }

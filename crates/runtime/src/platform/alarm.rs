@@ -2,8 +2,9 @@
 //! and a kernel timer.
 
 use std::future::pending;
+use std::pin::Pin;
 
-use tokio::time::{self, Instant};
+use tokio::time::{self, Instant, Sleep};
 
 #[cfg(target_os = "linux")]
 use super::{Variant, linux::Timer};
@@ -16,6 +17,8 @@ pub struct Alarm {
     /// A timerfd; `None` if tokio's timers are used.
     #[cfg(target_os = "linux")]
     kernel: Option<Timer>,
+    /// tokio's timer. It is kept, because most turns of the loop leave the deadline as it is.
+    sleep: Option<Pin<Box<Sleep>>>,
 }
 
 impl Alarm {
@@ -29,12 +32,14 @@ impl Alarm {
                 (None, Ok(Variant::Linux)) => Timer::new().ok(),
                 _ => None,
             },
+            sleep: None,
         }
     }
 
     /// Waits for the deadline, or forever without one. Cancel safe.
     pub(crate) async fn sleep_until(&mut self, deadline: Option<Instant>) {
         let Some(deadline) = deadline else {
+            self.sleep = None;
             return pending().await;
         };
         #[cfg(target_os = "linux")]
@@ -43,7 +48,12 @@ impl Alarm {
         {
             return;
         }
-        time::sleep_until(deadline).await;
+        let new = || time::sleep_until(deadline);
+        let sleep = self.sleep.get_or_insert_with(|| Box::pin(new()));
+        if sleep.deadline() != deadline {
+            sleep.set(new());
+        }
+        sleep.await;
     }
 }
 
