@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use ringwright::resource::{Agent, Resource, ResourceGuard, Result};
+use ringwright::resource::{Agent, Constraint, Resource, ResourceGuard, Result, Score};
 use ringwright::simulation::reached;
 use ringwright::{NodeId, Quorum};
 use ringwright_turmoil::{FaultKind as K, Search, SimHosts, Trial, power_cycle};
@@ -57,7 +57,10 @@ impl Agent for Worker {
     }
 
     async fn monitor(&mut self) -> Result<bool> {
-        self.check().map(|()| self.runs)
+        if !self.runs {
+            return Ok(false);
+        }
+        self.check().map(|()| true)
     }
 }
 
@@ -111,6 +114,28 @@ fn a_resource_that_stays_stopped_fails_the_search() {
         &failure.unwrap().error,
         &["resource worker doesn't run", "no such file"],
     );
+}
+
+/// A failure expires after a minute. It once expired at once if its host's time of day was behind
+/// another host's, so that the resource failed there again and again.
+#[test]
+fn a_failed_resource_moves_although_the_hosts_disagree_about_the_time_of_day() {
+    let search = Search::new(0..8).faults(&[K::FilteredPings]);
+    search.run(|trial| {
+        let (healthy, sick) = (Worker::default(), Worker::breaking_at(Duration::ZERO));
+        let starts = healthy.starts.clone();
+        let mut sim = hosts(trial, 3, move |me| {
+            let worker = if me == 1 { &sick } else { &healthy };
+            let builder = builder(me, 3).resource(Resource::leased("worker"), worker.clone());
+            keep_running(builder.constraint(Constraint::location("worker", 1, Score(100))))
+        });
+        sim.client("inspector", async move {
+            sleep(25_000 * MS).await;
+            assert_eq!(starts.lock().unwrap().len(), 1);
+            Ok(())
+        });
+        trial.run(&mut sim)
+    });
 }
 
 #[test]

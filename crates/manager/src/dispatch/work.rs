@@ -126,6 +126,7 @@ impl Manager {
 
     /// Plans, starts and outputs everything that can be done now.
     pub(super) fn run_pending(&mut self) {
+        self.cx.catch_up_with(self.shared.now);
         self.fencer().poll();
         self.planning.plans = 0;
         while self.advance() {}

@@ -89,6 +89,13 @@ impl Context {
         self.clock.unix_at_zero + self.now.since(Instant::ZERO).as_secs()
     }
 
+    /// Moves this node's time of day forward if it is behind the time that the members agree on.
+    /// Plans judge by the agreed time, so this node's failures would otherwise expire too early.
+    pub(crate) fn catch_up_with(&mut self, agreed: u64) {
+        // Times are rounded down to seconds. Without this margin, members would push each other on.
+        self.clock.unix_at_zero += agreed.saturating_sub(self.unix_seconds() + 1);
+    }
+
     /// Converts seconds since 1970 to an instant.
     pub(crate) fn at_unix(&self, seconds: u64) -> Instant {
         Instant::ZERO + Duration::from_secs(seconds.saturating_sub(self.clock.unix_at_zero))
