@@ -395,7 +395,7 @@ impl Fencer<'_> {
         // An offline target has been reset once its delay has passed. That only counts on a ring that had a majority after that time.
         if !self.cx.is_online(target) {
             wait.asked = None;
-            let reset = self.peer_leases.silent_since(target) + wait_of(reset_delay);
+            let reset = self.peer_leases.after_silence(target, wait_of(reset_delay));
             let evidence = self.leases.evidence_of(self.cx.ring.id);
             if self.lease_acks.is_majority(&self.cx.ring.members)
                 && evidence.is_some_and(|at| at >= reset)

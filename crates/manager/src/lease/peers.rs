@@ -29,6 +29,34 @@ struct AnnouncedLength {
     learnt: Instant,
 }
 
+/// A time in nanoseconds since [`Instant::ZERO`], which may be negative. A node's clock usually
+/// begins with its process, and the other members report earlier times too.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
+struct PastTime(i64);
+
+impl PastTime {
+    fn at(time: Instant) -> Self {
+        Self(i64::try_from(time.as_nanos()).unwrap_or(i64::MAX))
+    }
+
+    /// Returns the time that was `age` before `now`.
+    fn ago(now: Instant, age: Duration) -> Self {
+        Self(Self::at(now).0 - Self::at(Instant::ZERO + age).0)
+    }
+
+    /// Returns the time that is `wait` later, or the clock's origin if that is later still.
+    fn after(self, wait: Duration) -> Instant {
+        let end = (Instant::ZERO + wait).as_nanos();
+        Instant::from_nanos(end.saturating_add_signed(self.0))
+    }
+
+    fn age(self, now: Instant) -> Duration {
+        let age = Self::at(now).0.saturating_sub(self.0);
+        Duration::from_nanos(age.try_into().unwrap_or(0))
+    }
+}
+
 /// What is known about the leases of one node.
 #[derive(Clone, Copy, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -41,10 +69,10 @@ struct PeerLease {
     /// on a ring that was never installed.
     supported_here: Option<Instant>,
     /// The latest such support that any member has reported.
-    supported: Instant,
+    supported: Option<PastTime>,
     /// A time after which the node has had no evidence from a token. It is only meaningful while the node is absent, or after its process
     /// has restarted.
-    no_evidence_after: Instant,
+    no_evidence_after: PastTime,
     /// Until when the absent node may have had evidence on a ring that the shared state knows
     /// nothing about. It may hold any resource then, whatever that state says.
     suspected_until: Option<Instant>,
@@ -77,11 +105,6 @@ pub(crate) struct PeerLeases {
     last_token: Option<(RingId, Instant, Option<Vec<NodeId>>)>,
     /// What is known about each node, including this node.
     nodes: BTreeMap<NodeId, PeerLease>,
-}
-
-/// Returns the time that was `age` before `now`, or the clock's origin.
-fn ago(now: Instant, age: Duration) -> Instant {
-    Instant::ZERO + now.since(Instant::ZERO).saturating_sub(age)
 }
 
 impl PeerLeases {
@@ -121,7 +144,7 @@ impl PeerLeases {
     fn node(&mut self, node: NodeId) -> &mut PeerLease {
         self.nodes.entry(node).or_insert(PeerLease {
             last_shared_token: self.start,
-            no_evidence_after: self.start,
+            no_evidence_after: PastTime::at(self.start),
             ..PeerLease::default()
         })
     }
@@ -196,7 +219,7 @@ impl PeerLeases {
                 .announced
                 .filter(|announced| announced.learnt > majority_since);
             if other.joined.is_none() {
-                other.no_evidence_after = other.last_shared_token.max(majority_since);
+                other.no_evidence_after = PastTime::at(other.last_shared_token.max(majority_since));
             } else {
                 other.suspected_until = None;
             }
@@ -237,7 +260,7 @@ impl PeerLeases {
     pub(crate) fn on_departed(&mut self, now: Instant, node: NodeId) {
         let other = self.node(node);
         if other.joined.is_some() {
-            other.no_evidence_after = now;
+            other.no_evidence_after = PastTime::at(now);
         }
     }
 
@@ -282,7 +305,7 @@ impl PeerLeases {
     pub(crate) fn on_support(&mut self, now: Instant, support: &[(NodeId, Duration)]) {
         for (node, age) in support {
             if let Some(other) = self.nodes.get_mut(node) {
-                other.supported = other.supported.max(ago(now, *age));
+                other.supported = other.supported.max(Some(PastTime::ago(now, *age)));
             }
         }
     }
@@ -293,7 +316,7 @@ impl PeerLeases {
         let absent = nodes.filter(|(_, other)| other.joined.is_none() && other.is_known);
         let absences = absent.map(|(node, other)| Absence {
             node: *node,
-            silent_for: now.since(other.no_evidence_after),
+            silent_for: other.no_evidence_after.age(now),
             longest: other.announced.map(|announced| announced.longest),
         });
         (self.ring, absences.collect())
@@ -308,7 +331,8 @@ impl PeerLeases {
                 continue;
             };
             other.is_known = true;
-            other.no_evidence_after = other.no_evidence_after.min(ago(now, absence.silent_for));
+            let reported = PastTime::ago(now, absence.silent_for);
+            other.no_evidence_after = other.no_evidence_after.min(reported);
             other.announced = other
                 .announced
                 .or(absence.longest.map(|longest| AnnouncedLength {
@@ -319,11 +343,12 @@ impl PeerLeases {
         }
     }
 
-    /// Returns a time after which an absent node has had no evidence of quorum.
-    pub(crate) fn silent_since(&self, node: NodeId) -> Instant {
+    /// Returns a time by which an absent node has had no evidence of quorum for as long as `wait`.
+    pub(crate) fn after_silence(&self, node: NodeId, wait: Duration) -> Instant {
         let other = self.nodes.get(&node);
-        other.map_or(self.last_join, |other| {
-            other.no_evidence_after.max(other.supported)
+        other.map_or(self.last_join + wait, |other| {
+            let supported = other.supported.unwrap_or(other.no_evidence_after);
+            other.no_evidence_after.max(supported).after(wait)
         })
     }
 
@@ -335,7 +360,7 @@ impl PeerLeases {
             None if other.is_known => wait_of(longest),
             None => wait_of(longest).max(self.unknown_node_wait),
         };
-        let over = self.silent_since(node) + wait;
+        let over = self.after_silence(node, wait);
         let revoked = other.revoked.and_then(|(_, at)| at);
         revoked.map_or(over, |revoked| revoked.min(over))
     }
@@ -498,6 +523,23 @@ mod tests {
         assert_eq!(free(&new), at(1400) + wait_of(LONGEST));
         new.on_absences(at(1400), &peers.absences(at(1400)));
         assert_eq!(free(&new), free(&peers));
+    }
+
+    /// A process that kept crashing once began the whole wait anew at each start.
+    #[test]
+    fn a_new_process_counts_the_silence_before_its_clock_began() {
+        let mut peers = after_the_loss_of_node_4();
+        install(&mut peers, 1400, &[1, 2, 3, 5], &[5]);
+        let mut new = new(0);
+        let nodes = (&ids(&[1, 2, 3, 5])[..], &ids(&[1, 2, 3])[..]);
+        new.on_ring(at(100), ring(1400), nodes, |nodes| nodes.len() > 2);
+        // Its clock is 1,300 ms behind.
+        new.on_absences(at(100), &peers.absences(at(1400)));
+        let left = |peers: &PeerLeases, now| free(peers).since(at(now));
+        assert_eq!(left(&new, 100), left(&peers, 1400));
+        let age = Duration::from_millis(250);
+        new.on_support(at(100), &[(NodeId(4), age)]);
+        assert_eq!(left(&new, 100) + age, wait_of(SHORT));
     }
 
     #[test]
