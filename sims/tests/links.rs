@@ -90,6 +90,15 @@ fn a_healed_cluster_merges_however_long_its_timers_are() {
     }
 }
 
+/// Each node once took itself for isolated again before its next announcement was due.
+#[apply(on_both_engines!)]
+fn lone_nodes_merge_although_their_announcements_are_rarer_than_the_token_timeout() {
+    let conf = conf(&["10.0.0"], "  token: 1000\n  merge: 20000\n");
+    let script = "40s cut 3 <> 1,2; 45s cut 1 <> 2; 120s heal";
+    let run = run(&conf, RINGWRIGHT, script, 180);
+    assert_eq!(run.outcome.to_string(), TOGETHER);
+}
+
 #[apply(on_both_engines!)]
 fn a_ring_survives_the_loss_of_a_link() {
     for implementation in [COROSYNC, RINGWRIGHT] {

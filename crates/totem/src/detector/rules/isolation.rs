@@ -10,10 +10,14 @@ use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
 use crate::event::Event;
 
-/// Returns true if this node is alone, and has received no frame for `token`.
+/// Returns true if this node is alone, and has received no frame for `token`, or for two intervals
+/// of `merge` if that is longer.
 pub(in crate::detector) fn is_isolated(peers: &Peers, view: &View<'_>) -> bool {
     let is_alone = view.lists.join_list().len() == 1 && view.nodes.len() > 1;
-    is_alone && view.now >= peers.last_received + view.timing.token
+    // Another isolated node's frame has to count until this node's next announcement. Otherwise two
+    // isolated nodes would never announce themselves to each other.
+    let silence = view.timing.token.max(view.timing.merge * 2);
+    is_alone && view.now >= peers.last_received + silence
 }
 
 /// Logs a node that has been saying for a whole `token` that it is isolated. That node doesn't hear this ring's announcements.
