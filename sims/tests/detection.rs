@@ -60,7 +60,7 @@ fn gathered(reason: GatherReason) -> impl Fn(&Event) -> bool {
     move |event| *event == Event::Ring(ring::Event::Gather(reason))
 }
 
-#[apply(long_on_both_engines!)]
+#[test]
 fn skipped_idle_time_delays_no_detection() {
     let after = |idle: Duration| {
         let mut c = started(settings(3, 5));

@@ -338,7 +338,7 @@ fn assert_no_split(
 }
 
 /// libknet resumes using a link much later than ringwright does, so the returning node hears all members except corosync.
-#[apply(long_on_both_engines!)]
+#[test]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
     assert_no_split(4, totem, &[2], (FaultKind::Cut, 1), 900..1500);

@@ -206,6 +206,46 @@ fn the_checks_of_quorum_run_by_themselves() {
 }
 
 #[test]
+fn a_start_just_after_a_stop_restarts_the_node() {
+    for builder in [embedded(), daemons()] {
+        let mut cluster = serving(builder);
+        let first = cluster.ring_id("b");
+        cluster.stop("a");
+        cluster.start("a");
+        cluster.run_for(20 * SECOND);
+        assert_eq!(cluster.rings(), [ALL]);
+        assert_ne!(cluster.ring_id("b"), first);
+    }
+}
+
+#[test]
+fn a_node_without_a_store_may_restart() {
+    let peers = [(1, "a:9000"), (2, "b:9000"), (3, "c:9000")];
+    let own = move |me, _| ringwright::Node::builder(me).peers(peers).key([1; 32]);
+    let mut cluster = Cluster::from_builder(ALL, own).start().unwrap();
+    for _ in 0..8 {
+        cluster.wait_until(20 * SECOND, |now| now.rings() == [ALL]);
+        cluster.kill("b");
+        cluster.run_for(SECOND);
+        cluster.start("b");
+        cluster.run_for(SECOND);
+    }
+}
+
+#[test]
+fn last_man_standing_may_keep_quorum_without_a_majority() {
+    let fourth = "nodelist {\nnode {\nring0_addr: d\nname: d\nnodeid: 4\n}";
+    let file = conf("udpu", 3, "last_man_standing: 1").replace("nodelist {", fourth);
+    let mut cluster = Cluster::from_conf(&file).start().unwrap();
+    for host in ["d", "c"] {
+        cluster.run_for(20 * SECOND);
+        cluster.stop(host);
+    }
+    cluster.run_for(5 * SECOND);
+    assert_eq!(cluster.quorate(), ["a", "b"]);
+}
+
+#[test]
 fn a_seed_repeats_its_run() {
     let run = |seed| {
         let mut cluster = serving(embedded().seed(seed));
@@ -225,7 +265,21 @@ fn mistakes_are_refused_by_name() {
     let twins = Cluster::from_builder(["a", "A"], |_, node| node);
     let stranger = daemons().software_of("d", Software::Ringwright);
     let keyless = Cluster::from_builder(ALL, |_, node| node.key([0; 2]));
+    let with_addresses = |a: &str, b: &str| {
+        let file = conf("udpu", 2, "").replace("addr: a", &format!("addr: {a}"));
+        Cluster::from_conf(&file.replace("addr: b", &format!("addr: {b}")))
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().build();
+    let in_runtime = runtime.unwrap().block_on(async { refusal(embedded()) });
     for (text, part) in [
+        (in_runtime, "not `#[tokio::test]`"),
+        (refusal(with_addresses("localhost", "b")), "reach localhost"),
+        (
+            refusal(with_addresses("127.0.0.1", "127.0.0.2")),
+            "reach 127",
+        ),
+        (refusal(with_addresses("10.0.0.1", "10.0.0.1")), "twice"),
+        (refusal(daemons().software(Software::Corosync2_4_3)), "knet"),
         (refusal(Cluster::from_conf(&broken)), "version"),
         (refusal(twins), "two hosts are called A"),
         (refusal(stranger), "no host \"d\""),

@@ -4,7 +4,8 @@
 //! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed yet that its ring is broken still shows
 //! its last verdict. So each verdict is checked at the moment at which it is given. Two majorities share a node, and a node is in one ring
 //! at a time, so two rings with disjoint members are never both quorate. `two_node` is the documented exception for a cluster of two, and
-//! isn't checked. Source: votequorum(5).
+//! isn't checked. With `last_man_standing`, a node that has had quorum may keep it in a smaller
+//! ring; `sims/model` checks that option's rules. Source: votequorum(5).
 
 use ringwright_totem::Event;
 use ringwright_totem::quorum::Options;
@@ -27,6 +28,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     for (incarnation, entries) in history.by_incarnation() {
         let options = settings.quorum_of(incarnation.node);
         let mut installed: Option<&Configuration> = None;
+        let mut has_had_majority = false;
         for (at, kind) in entries {
             match kind {
                 RecordKind::Event(Event::Regular(ring)) => installed = Some(ring),
@@ -45,7 +47,9 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
                     // A quorum device may give its votes to any side.
                     let allowed = options.exclusivity().basis(members).is_some()
                         || options.two_node != 0
-                        || options.device.is_some();
+                        || options.device.is_some()
+                        || options.last_man_standing != 0 && has_had_majority;
+                    has_had_majority |= *quorate;
                     ensure(!quorate || allowed, PROPERTY, at, || {
                         format!(
                             "{incarnation} is quorate with {members:?} of {} nodes",

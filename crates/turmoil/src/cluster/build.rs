@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::net::IpAddr;
 use std::rc::Rc;
 
 use ringwright::{Builder, Node};
@@ -142,7 +143,8 @@ impl ClusterBuilder {
         self
     }
 
-    /// Chooses the software of one host, in place of [`Self::software`].
+    /// Chooses the software of one host, in place of [`Self::software`]. As on real hosts, corosync
+    /// 2 forms no ring with corosync 3 or with ringwright.
     pub fn software_of(mut self, host: &str, software: Software) -> Self {
         self.exceptions.insert(host.into(), software);
         self
@@ -174,8 +176,12 @@ impl ClusterBuilder {
     ///
     /// # Errors
     /// Fails if a host's software refuses the corosync.conf, if a host's name is unknown, invalid
-    /// or repeated, or if a choice for a corosync.conf is made for a builder.
+    /// or repeated, if the nodelist has a loopback address or repeats an address, or if a choice for
+    /// a corosync.conf is made for a builder. It also fails inside a tokio runtime.
     pub fn build(self) -> Result<Cluster, ClusterError> {
+        if tokio::runtime::Handle::try_current().is_ok() {
+            return refuse("a `Cluster` has its own runtimes: use `#[test]`, not `#[tokio::test]`");
+        }
         let (settings, names, program) = match &self.source {
             Source::Conf(text) => self.daemons(text)?,
             Source::Builder(hosts, complete) => self.embedded(hosts, complete.clone())?,
@@ -252,12 +258,21 @@ impl ClusterBuilder {
             };
             setup.machine(*id).implementation = software.implementation();
         }
-        let mut managers = BTreeSet::new();
+        let (mut managers, mut addresses) = (BTreeSet::new(), BTreeSet::new());
         for (id, machine) in &setup.machines {
             check_file(text, machine.implementation)?;
+            check_addresses(machine, &mut addresses)?;
             if !machine.starts() {
                 let (host, software) = (&machine.hostname, machine.implementation);
-                return refuse(format!("{software} doesn't start on {host} with this file"));
+                let old = [Implementation::Corosync2_3_3, Implementation::Corosync2_4_3];
+                let why = if old.contains(&software) && text.contains("knet") {
+                    ": it has no knet"
+                } else {
+                    ""
+                };
+                return refuse(format!(
+                    "{software} doesn't start on {host} with this file{why}"
+                ));
             }
             if machine.config().quorum.provider.is_none() {
                 return refuse("the file needs `quorum { provider: corosync_votequorum }`");
@@ -321,6 +336,28 @@ fn check_file(text: &str, software: Implementation) -> Result<(), ClusterError> 
     let config = parsed.accepted().or_else(refuse)?;
     let unsupported = ringwright_conf::settings::unsupported(&config);
     unsupported.first().map_or(Ok(()), refuse)
+}
+
+/// Fails unless the machine can have its addresses on a network with others. `taken` has the
+/// addresses of the machines so far.
+fn check_addresses(machine: &Machine, taken: &mut BTreeSet<IpAddr>) -> Result<(), ClusterError> {
+    let nodes = machine.config().nodes;
+    let is_loopback = |written: &&str| {
+        let address = written.parse::<IpAddr>();
+        address.is_ok_and(|it| it.is_loopback()) || written.eq_ignore_ascii_case("localhost")
+    };
+    let mut written = nodes.iter().filter_map(|node| node.ring0_addr());
+    if let Some(address) = written.find(is_loopback) {
+        return refuse(format!(
+            "each node gets a host of its own, so no other node could reach {address}"
+        ));
+    }
+    match machine.addresses.iter().find(|it| !taken.insert(**it)) {
+        Some(address) => refuse(format!(
+            "the nodelist has {address} twice; `duplicate_address` simulates a second owner"
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Returns a configuration whose only resource is a floating address.

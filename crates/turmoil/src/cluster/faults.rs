@@ -6,21 +6,36 @@ use ringwright_step::{Machine, World};
 use ringwright_totem::NodeId;
 
 use super::{Cluster, Placement, Power, REBOOT_TIME};
+use crate::disk::Files;
 
 /// # Hosts
 ///
 /// A call that makes no sense at the moment does nothing, such as the start of a node that runs.
 impl Cluster {
     /// Starts a host's node with the files that are on its disk. This switches the host on if it is
-    /// off.
+    /// off. A node that is still [stopping](Self::stop) starts again as soon as it has left.
     #[track_caller]
     pub fn start(&mut self, host: &str) {
         let node = self.id(host);
+        if matches!(self.hosts[&node].power, Power::Stopping | Power::Restarting)
+            && self.world.status(node).is_some()
+        {
+            self.set_power(node, Power::Restarting);
+            return;
+        }
         self.note(format!("start {host}"));
-        if self.set_power(node, Power::On) != Power::On {
+        if !self.set_power(node, Power::On).is_on() {
             self.apply(&ScriptCommand::Up(node));
         }
-        let store = Store::Kept;
+        // The checks expect less of a node without a store, as after the loss of a disk.
+        let has_no_store = self.placement == Placement::Embedded
+            && self.world.status(node).is_none()
+            && self.hosts[&node].system.disk.backup() == Files::default();
+        let store = if has_no_store {
+            Store::Lost
+        } else {
+            Store::Kept
+        };
         self.apply(&ScriptCommand::Start { node, store });
     }
 
@@ -37,6 +52,9 @@ impl Cluster {
     pub fn stop(&mut self, host: &str) {
         let node = self.id(host);
         self.note(format!("stop {host}"));
+        if self.hosts[&node].power.is_on() && !self.world.is_paused(node) {
+            self.set_power(node, Power::Stopping);
+        }
         self.apply(&ScriptCommand::Leave(node));
     }
 
@@ -46,6 +64,9 @@ impl Cluster {
     pub fn kill(&mut self, host: &str) {
         let node = self.id(host);
         self.note(format!("kill {host}"));
+        if self.hosts[&node].power.is_on() {
+            self.set_power(node, Power::On);
+        }
         self.on_world(|world| world.kill(node));
     }
 
@@ -94,7 +115,7 @@ impl Cluster {
     }
 
     /// Carries out the calls of [`power_cycle`](crate::power_cycle), and starts their victims
-    /// again.
+    /// again, as well as the nodes that have left for a restart.
     pub(super) fn serve_power_switch(&mut self) {
         let now = self.elapsed();
         for node in self.settings.ids() {
@@ -104,7 +125,9 @@ impl Cluster {
             if !requests.is_empty() && power != Power::Off {
                 self.note(format!("the power switch resets {}", host.name));
                 self.switch_off(node, Power::OffUntil(now + REBOOT_TIME));
-            } else if matches!(power, Power::OffUntil(time) if time <= now) {
+            } else if matches!(power, Power::OffUntil(time) if time <= now)
+                || power == Power::Restarting && self.world.status(node).is_none()
+            {
                 self.start(&host.name.clone());
             }
             for request in requests {

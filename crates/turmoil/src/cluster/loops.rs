@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::rc::Rc;
 use std::sync::mpsc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -261,7 +262,8 @@ impl EventLoops for Loops {
         if !matches!(self.program, Program::Daemon(None)) {
             self.copy_cuts(network);
         }
-        let result = self.sim.step();
+        // With `tokio_unstable`, tokio answers a task's panic with its own, which names no host.
+        let result = catch_unwind(AssertUnwindSafe(|| self.sim.step()));
         let is_embedded = matches!(self.program, Program::Embedded(_));
         let mut reports = Vec::new();
         for host in self.hosts.values() {
@@ -271,7 +273,7 @@ impl EventLoops for Loops {
                 host.take_output(is_embedded, |it| reports.push((engine.incarnation, it)));
             }
         }
-        if let Err(error) = result {
+        if let Err(error) = result.unwrap_or_else(|panic| resume_unwind(panic)) {
             panic!("{error}");
         }
         reports.extend(self.reports.try_iter());

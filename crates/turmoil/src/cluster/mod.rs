@@ -57,7 +57,8 @@ const REBOOT_TIME: Duration = Duration::from_secs(5);
 /// test's own subscriber. `RUST_LOG` prints them too.
 ///
 /// # Panics
-/// Every method panics if it is given a host or a resource that the cluster doesn't have.
+/// Every method panics if it is given a host that the cluster doesn't have. So does a panic in any
+/// task on a host, including an agent's.
 pub struct Cluster {
     /// The machines and their network.
     world: Step,
@@ -89,15 +90,25 @@ struct Host {
     quorum: Option<quorum::Options>,
 }
 
-/// Whether a machine has power.
+/// Whether a machine has power, and what is to become of its node.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Power {
     /// The machine runs, with or without its node.
     On,
+    /// The machine runs, and its node was asked to leave.
+    Stopping,
+    /// The machine runs, and starts its node again once the node has left.
+    Restarting,
     /// The test has switched the machine off.
     Off,
     /// The machine was fenced, and starts its node at this time.
     OffUntil(Duration),
+}
+
+impl Power {
+    fn is_on(self) -> bool {
+        !matches!(self, Self::Off | Self::OffUntil(_))
+    }
 }
 
 /// Who decides where the resources of a [`Cluster`] run.
@@ -218,7 +229,7 @@ impl Cluster {
             let timeline = Timeline::new(history, &Losses::default(), &cluster.settings, now);
             let holders = timeline.holders().into_iter().map(NodeId);
             // The model takes every crash for a kill, which leaves the address in the kernel.
-            let has_power = |id: &NodeId| cluster.hosts[id].power == Power::On;
+            let has_power = |id: &NodeId| cluster.hosts[id].power.is_on();
             holders.filter(has_power).collect()
         });
     }
@@ -293,7 +304,8 @@ impl Cluster {
     ///   the host's kernel answers for it, even after a kill of the daemon.
     ///
     /// # Panics
-    /// Panics if the cluster has no such resource.
+    /// Panics if the cluster has no such resource. With a builder, that is only known once each
+    /// node has run for a moment; until then, an unknown resource has no holders.
     #[track_caller]
     pub fn holders(&self, resource: &str) -> Vec<String> {
         let holders = self.holders.get(resource);

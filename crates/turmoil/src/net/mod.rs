@@ -50,6 +50,12 @@ fn bindable(address: SocketAddr) -> SocketAddr {
     }
 }
 
+/// Adds the kind of a failure to bind to its text, for which turmoil only has the address.
+fn explain_bind(error: &io::Error) -> io::Error {
+    let kind = error.kind();
+    io::Error::new(kind, format!("can't bind {error}: {kind}"))
+}
+
 /// Returns true while turmoil drops the tasks of a host that has crashed or was killed.
 fn is_process_dead() -> bool {
     // The local tasks are dropped outside any runtime. The other tasks are dropped by a runtime

@@ -13,7 +13,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 use turmoil::ToSocketAddrs;
 
-use super::{bindable, is_process_dead, resolve};
+use super::{bindable, explain_bind, is_process_dead, resolve};
 use crate::routes::{self, Reach, Route};
 
 /// The payload of a full segment on Ethernet, in bytes. Only longer writes can be short.
@@ -43,7 +43,8 @@ impl TcpListener {
     /// Fails if the port is in use, or the host doesn't have the address now.
     pub async fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
         let address = bindable(resolve(address).await?);
-        turmoil::net::TcpListener::bind(address).await.map(Self)
+        let bound = turmoil::net::TcpListener::bind(address).await;
+        bound.map(Self).map_err(|error| explain_bind(&error))
     }
 
     /// Waits for a connection, and returns it with the client's address. Cancel safe.

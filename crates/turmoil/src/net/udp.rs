@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use turmoil::ToSocketAddrs;
 
-use super::{bindable, is_process_dead, resolve};
+use super::{bindable, explain_bind, is_process_dead, resolve};
 use crate::routes;
 
 /// A simulated UDP socket; see the [module](super).
@@ -26,8 +26,9 @@ impl UdpSocket {
     /// # Errors
     /// Fails if the port is in use, or the host doesn't have the address now.
     pub async fn bind(address: impl ToSocketAddrs) -> io::Result<Self> {
+        let bound = turmoil::net::UdpSocket::bind(bindable(resolve(address).await?)).await;
         Ok(Self {
-            inner: turmoil::net::UdpSocket::bind(bindable(resolve(address).await?)).await?,
+            inner: bound.map_err(|error| explain_bind(&error))?,
             aliases: Mutex::default(),
         })
     }
