@@ -62,8 +62,9 @@ catalogue! {
     CutFromCluster => "{host} is cut off from the other nodes only",
     /// The host is cut off from clients and databases, but not from the cluster's other nodes.
     CutFromOutside => "{host} is cut off from all but the other nodes",
-    /// A firewall forgets the host's open TCP connections, and silently drops their packets from then on. New connections work.
-    LostConnections => "a firewall forgets the TCP connections of {host}",
+    /// About three times a second, a firewall forgets the host's open TCP connections, and silently
+    /// drops their packets from then on. New connections work until the next time.
+    LostConnections => "a firewall keeps forgetting the TCP connections of {host}",
     /// The host is cut off from one other host.
     CutFromOne => "{host} is cut off from {other}",
     /// The host can send to the other hosts, but receives nothing from them.

@@ -12,6 +12,10 @@ const BUSY_TURN: Duration = Duration::from_millis(50);
 /// How long a busy process is paused in each period.
 pub(super) const BUSY_WAIT: Duration = Duration::from_millis(40);
 
+/// A firewall [forgets connections](FaultKind::LostConnections) once in each period of this length.
+/// A single time would rarely hit a short connection. The length is a multiple of no usual period.
+const FORGETTING_TURN: Duration = Duration::from_millis(317);
+
 /// All kinds that a search can cause.
 pub(super) const SUPPORTED: [&[FaultKind]; 5] = [
     FaultKind::USUAL,
@@ -111,7 +115,6 @@ impl Fault {
                 .upgrade_steps(nodes)
                 .last()
                 .map(|(_, gap, _)| gap.end.saturating_sub(self.time.start)),
-            FaultKind::LostConnections => Some(Duration::from_millis(1)),
             _ => None,
         }
     }
@@ -169,6 +172,10 @@ impl Fault {
                     .map(|at| at..at + BUSY_WAIT)
                     .collect()
             }
+            FaultKind::LostConnections => {
+                let turns = (0..).map(|turn| start + FORGETTING_TURN * turn);
+                turns.take_while(|at| *at < end).map(|at| at..at).collect()
+            }
             FaultKind::Resize => (0..hosts)
                 .flat_map(|place| self.restarts(place, hosts))
                 .collect(),
@@ -184,6 +191,12 @@ impl Fault {
 
     pub(super) fn middle(&self) -> Duration {
         (self.time.start + self.time.end) / 2
+    }
+
+    /// Returns true if a firewall with this fault forgets its connections at exactly this time.
+    pub(super) fn forgets_at(&self, at: Duration) -> bool {
+        let since = at.saturating_sub(self.time.start);
+        since.as_nanos().is_multiple_of(FORGETTING_TURN.as_nanos())
     }
 
     /// Returns true if this is a [busy](FaultKind::Busy) fault that pauses its process at this time.

@@ -150,11 +150,7 @@ impl<'a> Machines<'a> {
         }
         while let Some(at) = self.changes.first().copied().filter(|at| *at <= now) {
             self.changes.pop_first();
-            for fault in self
-                .faults
-                .iter()
-                .filter(|it| it.time.end == at && it.kind != K::LostConnections)
-            {
+            for fault in self.faults.iter().filter(|it| it.time.end == at) {
                 note("", Event::Fault(format!("OVER: {}", fault.describe())));
             }
             self.replace_machine(sim, at);

@@ -252,7 +252,7 @@ impl Network {
                     K::Loss => path.loss = path.loss.max(drawn.permille),
                     K::Delay => path.delay = path.delay.max(drawn.delay),
                     K::LatePackets => path.late = (drawn.permille, fault.time.end),
-                    K::LostConnections => forgets |= fault.time.start == at,
+                    K::LostConnections => forgets |= fault.forgets_at(at),
                     kind => path.is_cut |= kind.cuts(),
                 }
             }

@@ -28,8 +28,9 @@ const FAULTS_MAX: u64 = 8;
 const AIMED_PERMILLE: u32 = 650;
 /// The time in which a successor takes over from an owner, and does some work.
 const FAILOVER_TIME: Duration = Duration::from_secs(5);
-/// The same with corosync's timeouts and fencing.
-const SLOW_FAILOVER_TIME: Duration = Duration::from_secs(20);
+/// The same with corosync's timeouts and fencing. Three nodes begin to fence after 16 s, and the
+/// fault has to outlast a slow switch too.
+const SLOW_FAILOVER_TIME: Duration = Duration::from_secs(30);
 /// How much longer than the usual time of a failover a fault waits for the failover that ends it.
 const FAILOVER_MARGIN: Duration = Duration::from_secs(4);
 /// How many aimed faults in a thousand end at a failover, among the kinds that can cause one.
