@@ -10,6 +10,7 @@ use ringwright_sims::{Call, Rng, ScriptedCluster, World};
 use ringwright_totem::Instant;
 use ringwright_totem::ring::{Cause, Mode};
 
+use super::fencing::WEB;
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration, is_down, n};
 use crate::patience::{conf, settings};
@@ -176,6 +177,22 @@ fn a_stop_that_hangs_without_a_lease_is_tried_again() {
         c.within(Duration::from_mins(3), |c| c.holders("ClusterIP").len()
             == 1)
     );
+}
+
+#[apply(on_both_engines!)]
+fn a_stop_of_a_service_that_the_executor_never_answers_is_tried_again() {
+    let mut c = ScriptedCluster::started(managed(3, "transport: udpu", &[]));
+    run(&mut c, ADDRESS);
+    let unfenced = ("stonith-enabled", "false");
+    c.change(1, configuration(&[unfenced], WEB)).unwrap();
+    c.until("placed", |c| c.holders("web").len() == 1 && c.is_settled());
+    let holder = c.holders("web")[0];
+    c.environment().blocked.insert(holder, Call::Action);
+    let stopped = configuration(&[unfenced, ("stop-all-resources", "true")], WEB);
+    c.change(1, stopped).unwrap();
+    assert_eq!(c.pass(Duration::from_mins(1)).holders("web"), [holder]);
+    c.environment().blocked.clear();
+    c.until("stopped", |c| c.holders("web").is_empty());
 }
 
 #[apply(long_on_both_engines!)]

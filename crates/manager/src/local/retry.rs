@@ -2,7 +2,8 @@
 //!
 //! A start that was delayed until its lease had expired (a *late* start) doesn't count as a failure, and is planned again at once. A real
 //! failure bans the resource from this node, like Pacemaker's fail count, but not for ever: if the resource runs nowhere, its failures are
-//! cleared after a pause. So is the failure of a stop that the executor couldn't carry out, for example because a call blocked.
+//! cleared after a pause. So is the failure of any resource's stop that the executor couldn't carry
+//! out, for example because a call blocked.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};

@@ -175,7 +175,7 @@ impl ResourceHandler<'_> {
         };
         let attributes = self.count_failure(&done);
         if !attributes.is_empty() {
-            self.note_failure(&job);
+            self.note_failure(&job, &outcome);
         }
         self.send_report(Report {
             attempt: attempt.0,
@@ -187,9 +187,12 @@ impl ResourceHandler<'_> {
     }
 
     /// Delays the next start of a resource whose action has failed.
-    fn note_failure(&mut self, job: &Job) {
+    fn note_failure(&mut self, job: &Job, outcome: &Outcome) {
         let resource = &job.action.resource;
-        if job.leased {
+        // Such a stop gets no node fenced, so without a retry it would block any resource for ever.
+        let is_undone_stop =
+            job.action.operation == Operation::Stop && outcome.execution == Execution::Error;
+        if job.leased || is_undone_stop {
             self.retries.count_failure(self.cx.now, resource);
         }
         let (failures, pause) = self.local.count_failure(self.cx.now, resource);
