@@ -1,7 +1,7 @@
 //! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use `ringwright-turmoil`.
 //!
-//! This crate joins the simulator in `ringwright-step`, which it re-exports, with the event loops of
-//! `ringwright-turmoil`. [`Step`] drives the sans-IO state machines from an event queue, whereas
+//! This crate joins the simulator in `ringwright-step`, which it re-exports, with the event loops
+//! of `ringwright-turmoil`. [`Step`] drives the sans-IO state machines from an event queue, whereas
 //! [`Turmoil`] runs the production event loop on the same simulated machines. The tests of
 //! simulated clusters belong to this package, because they use both engines.
 

@@ -5,8 +5,8 @@
 //!
 //! [`Step`] drives the sans-IO state machines from an event queue, and is fast. It can also run the
 //! production event loop on each machine: see [`hosted`]. A test injects faults by hand through a
-//! [`ScriptedCluster`], or lets [`schedule`] generate a [`script`] of faults from a seed. The engine
-//! records a [`History`], and the functions in [`check`] verify properties of that history.
+//! [`ScriptedCluster`], or lets [`schedule`] generate a [`script`] of faults from a seed. The
+//! engine records a [`History`], and the functions in [`check`] verify properties of that history.
 
 pub mod check;
 mod cluster;

@@ -30,8 +30,8 @@ pub(crate) enum Trigger {
     OwnersRequest,
     /// A task of the host waits at the fault point with this name.
     Point(String),
-    /// The host is at a point in one of ringwright's own calls. The two texts describe the moment: the kind
-    /// of call, and its place in the program or its subject.
+    /// The host is at a point in one of ringwright's own calls. The two texts describe the moment:
+    /// the kind of call, and its place in the program or its subject.
     Call(&'static str, String),
 }
 

@@ -13,7 +13,7 @@
 //! let locks = node.replica("locks", Locks::default()).await?;    // the same on every node
 //! let guard = node.campaign("indexer").await?.elected().await?;  // returns once this node leads
 //! locks.apply(command).guard(&guard).await?;                     // refused if it no longer leads
-//! let mut mine = node.shards("shards", 0..48).await?;            // each shard has at most one owner
+//! let mut mine = node.shards("shards", 0..48).await?;            // a shard has at most one owner
 //! node.add_peer(4, "app-3.app:7400").await?;                     // the cluster grows while it runs
 //! # Ok(())
 //! # }

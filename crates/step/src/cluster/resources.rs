@@ -71,7 +71,8 @@ impl ScriptedCluster {
         answer.unwrap_or_else(|| panic!("node {at} doesn't answer a change"))
     }
 
-    /// Requests a change at a node. [`Step::answer`](crate::Step::answer) returns the answer to the request with the returned id.
+    /// Requests a change at a node. [`Step::answer`](crate::Step::answer) returns the answer to the
+    /// request with the returned id.
     pub fn request(&mut self, at: u32, change: Change) -> u64 {
         self.world
             .request(NodeId(at), |id| Input::Change { id, change })

@@ -176,8 +176,8 @@ impl ClusterBuilder {
     ///
     /// # Errors
     /// Fails if a host's software refuses the corosync.conf, if a host's name is unknown, invalid
-    /// or repeated, if the nodelist has a loopback address or repeats an address, or if a choice for
-    /// a corosync.conf is made for a builder. It also fails inside a tokio runtime.
+    /// or repeated, if the nodelist has a loopback address or repeats an address, or if a choice
+    /// for a corosync.conf is made for a builder. It also fails inside a tokio runtime.
     pub fn build(self) -> Result<Cluster, ClusterError> {
         if tokio::runtime::Handle::try_current().is_ok() {
             return refuse("a `Cluster` has its own runtimes: use `#[test]`, not `#[tokio::test]`");

@@ -36,7 +36,9 @@ const REBOOT_TIME: Duration = Duration::from_secs(5);
 /// ```
 /// use std::time::Duration;
 ///
-/// let mut cluster = ringwright_turmoil::Cluster::from_builder(["n1", "n2", "n3"], |_, node| node).start()?;
+/// use ringwright_turmoil::Cluster;
+///
+/// let mut cluster = Cluster::from_builder(["n1", "n2", "n3"], |_, node| node).start()?;
 /// cluster.wait_until(Duration::from_secs(5), |now| now.rings() == [["n1", "n2", "n3"]]);
 /// cluster.isolate(["n1"]);
 /// cluster.wait_until(Duration::from_secs(9), |now| now.quorate() == ["n2", "n3"]);

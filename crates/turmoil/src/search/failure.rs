@@ -14,8 +14,8 @@ use crate::timeline::{Entry, Event};
 
 /// Equal events within this time share a line.
 const SAME_MOMENT: Duration = Duration::from_millis(300);
-/// The most lines of a short timeline that show members, owners, the program's events, the nodes' warnings,
-/// fencing, and the program's warnings and errors.
+/// The most lines of a short timeline that show members, owners, the program's events, the nodes'
+/// warnings, fencing, and the program's warnings and errors.
 const LINES_MAX: [usize; 6] = [5, 8, 10, 3, 8, 6];
 /// The most numbers of an error that are looked for in the program's events.
 const NUMBERS_MAX: usize = 4;

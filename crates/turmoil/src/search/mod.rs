@@ -122,8 +122,9 @@ impl Search {
         self
     }
 
-    /// Fails the search unless some seed calls `ringwright::simulation::reached` or `fault_point` with this name. A replay is exempt,
-    /// and so is a search that the environment has cut to fewer seeds.
+    /// Fails the search unless some seed calls `ringwright::simulation::reached` or `fault_point`
+    /// with this name. A replay is exempt, and so is a search that the environment has cut to fewer
+    /// seeds.
     pub fn must_reach(mut self, name: &'static str) -> Self {
         self.required.push(name);
         self
@@ -166,10 +167,10 @@ impl Search {
     /// Like [`Search::run`], but returns the summary instead of printing it.
     ///
     /// # Errors
-    /// Returns the lowest seed for which `test` returns an error or doesn't call [`Trial::run`], any task panics, or replicas differ. The
-    /// checks of resources are listed at [`Trial::run`]. Also fails if the cluster has served in no
-    /// seed, a declared resource has started in no seed, or no seed has reached a condition of
-    /// [`Search::must_reach`].
+    /// Returns the lowest seed for which `test` returns an error or doesn't call [`Trial::run`],
+    /// any task panics, or replicas differ. The checks of resources are listed at [`Trial::run`].
+    /// Also fails if the cluster has served in no seed, a declared resource has started in no seed,
+    /// or no seed has reached a condition of [`Search::must_reach`].
     ///
     /// # Panics
     /// Panics if a [variable](Search::new) is invalid, or `RINGWRIGHT_FAULTS` isn't as in a report.

@@ -1,4 +1,5 @@
-//! Writes the timeline of a failed run as an HTML page: lanes for faults, hosts and owners, above a table of all events.
+//! Writes the timeline of a failed run as an HTML page: lanes for faults, hosts and owners, above a
+//! table of all events.
 //!
 //! The pages of `ringwright-run` show the step engine's runs, and would add that engine to every user's build.
 

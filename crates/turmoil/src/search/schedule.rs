@@ -202,8 +202,9 @@ impl Schedule {
         schedule
     }
 
-    /// Adds a fault that was drawn for the nodes, and perhaps turns it against another host. A fault
-    /// that `is_forcing` stays with the nodes, is aimed, and lasts until a failover or longer.
+    /// Adds a fault that was drawn for the nodes, and perhaps turns it against another host. A
+    /// fault that `is_forcing` stays with the nodes, is aimed, and lasts until a failover or
+    /// longer.
     fn add(&mut self, number: usize, mut drawn: ringwright_faults::Fault, is_forcing: bool) {
         let (hosts, kind, mut rng) = (
             &self.hosts,

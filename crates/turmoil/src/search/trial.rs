@@ -304,10 +304,10 @@ impl Trial {
         &self.faults
     }
 
-    /// Runs the simulation: until the cluster has served for a second, about 15 s in which faults of up to 24 s begin, and 10 s after the
-    /// last fault has ended. It then continues until all of turmoil's clients have ended, and all resources run.
-    /// With fencing or two accepted holders, a failover is slow: faults begin for up to 45 s, and
-    /// last up to 34 s.
+    /// Runs the simulation: until the cluster has served for a second, about 15 s in which faults
+    /// of up to 24 s begin, and 10 s after the last fault has ended. It then continues until all of
+    /// turmoil's clients have ended, and all resources run. With fencing or two accepted holders, a
+    /// failover is slow: faults begin for up to 45 s, and last up to 34 s.
     ///
     /// # Errors
     ///
