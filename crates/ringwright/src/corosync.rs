@@ -43,9 +43,9 @@ pub struct Conf(Settings);
 impl Conf {
     /// Reads the settings of node `me`, resolves the names in the nodelist, and reads the key file.
     ///
-    /// Under `ringwright-turmoil`, the names are those of the simulated hosts. Both files are
-    /// looked for on the simulated disk. If they aren't there, a corosync.conf outside `/etc` is
-    /// read from the real disk, and all hosts get the same key.
+    /// Under `ringwright-turmoil`, the nodelist's names resolve to the simulated hosts. The
+    /// corosync.conf and the key file are looked for on the simulated disk. If they aren't there, a
+    /// corosync.conf outside `/etc` is read from the real disk, and all hosts get the same key.
     ///
     /// # Errors
     /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve, or `me` isn't listed.

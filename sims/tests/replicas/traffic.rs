@@ -1,5 +1,5 @@
 //! Tests how many datagrams the replicas send. The nodes don't encrypt here, so that the replicas'
-//! datagrams can be told from those of the ring and the links.
+//! datagrams can be told from the ring's datagrams and the links' pings.
 
 use std::time::Duration;
 

@@ -189,7 +189,8 @@ impl ResourceHandler<'_> {
     /// Delays the next start of a resource whose action has failed.
     fn note_failure(&mut self, job: &Job, outcome: &Outcome) {
         let resource = &job.action.resource;
-        // Such a stop gets no node fenced, so without a retry it would block any resource for ever.
+        // A stop that the executor couldn't carry out gets no node fenced, so without a retry it
+        // would block its resource for ever.
         let is_undone_stop =
             job.action.operation == Operation::Stop && outcome.execution == Execution::Error;
         if job.leased || is_undone_stop {

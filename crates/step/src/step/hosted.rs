@@ -65,7 +65,7 @@ pub struct Process {
     pub boot: Boot,
     /// True if knet has to encrypt. Otherwise the network compares the keys.
     pub encrypts: bool,
-    /// The settings of the node's resource manager, if it has one.
+    /// The settings of the node's resource manager; `None` if the node runs no manager.
     pub resources: Option<manager::Settings>,
     /// The content of the file of resources, if a test has replaced or deleted that file.
     pub replaced_config: Option<Option<manager::StoredCib>>,

@@ -132,7 +132,7 @@ impl Resources {
 }
 
 impl Step {
-    /// Returns the settings of a node's resource manager, if it has one.
+    /// Returns the settings of a node's resource manager; `None` if the node runs no manager.
     pub(super) fn manager_settings(&mut self, id: NodeId) -> Option<Settings> {
         let has_manager = self.settings.managers.contains(&id)
             && self.hosts[&id].implementation() == Implementation::Ringwright;

@@ -22,8 +22,9 @@ const PORT: u16 = 7400;
 
 /// The cluster software of a host.
 ///
-/// The models of corosync run ringwright's protocol code, with the defaults of their version, and
-/// with those of its behaviours that can split a cluster. They were measured against real daemons.
+/// The models of corosync run ringwright's protocol code, with the defaults of their version.
+/// Each model also imitates the behaviours of its version that can split a cluster. The models were
+/// measured against real daemons.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Software {

@@ -215,8 +215,8 @@ impl Cluster {
         self.on_world(|world| world.duplicate_address(node, misled));
     }
 
-    /// Ends all faults of the network, including those of the links to a quorum device. The hosts
-    /// that a second owner has misled need 8 s to resolve its address again, as Linux does.
+    /// Ends all faults of the network, including cuts from a quorum device. The hosts that a second
+    /// owner has misled need 8 s to resolve the duplicated address again, as Linux does.
     pub fn heal(&mut self) {
         self.note("heal the network".into());
         self.links.clear();

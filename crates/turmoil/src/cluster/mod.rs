@@ -52,8 +52,8 @@ const REBOOT_TIME: Duration = Duration::from_secs(5);
 /// # Checks
 /// Dropping the cluster checks the whole run, and panics if it has broken one of the guarantees of
 /// ringwright's ring, quorum or resources. For example, a ring's id is never repeated, a minority
-/// never has quorum, and no resource runs on two hosts unless the configuration accepts that.
-/// Whenever a test panics, the cluster prints its [timeline](Self::timeline).
+/// never has quorum, and no resource runs on two hosts unless the configuration accepts two
+/// holders. Whenever a test panics, the cluster prints its [timeline](Self::timeline).
 ///
 /// The nodes' warnings and the program's `tracing` events go to the timeline, and not to the
 /// test's own subscriber. `RUST_LOG` prints them too.
