@@ -140,6 +140,10 @@ impl Unicast {
 mod tests {
     use super::*;
 
+    /// Held by each test that needs the [`SendThread`]. The process has only one such thread, which
+    /// declines a burst while the burst of another test is waiting.
+    static SEND_THREAD: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
     /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow. Returns `None` if the machine only has 127.0.0.1.
     fn nodes(port: u16) -> Option<Vec<(Udp, Unicast)>> {
         std::net::UdpSocket::bind("127.0.0.2:0").ok()?;
@@ -184,6 +188,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_shared_burst_arrives_in_order() {
+        let _turn = SEND_THREAD.lock().await;
         let Some(mut nodes) = nodes(5405) else { return };
         let (udp, socket) = &mut nodes[0];
         socket.send(udp, &burst()).await.unwrap();
@@ -204,6 +209,7 @@ mod tests {
 
     #[tokio::test]
     async fn failures_of_the_thread_are_counted_and_returned() {
+        let _turn = SEND_THREAD.lock().await;
         let Some(mut nodes) = nodes(5406) else { return };
         let (udp, socket) = &mut nodes[0];
         // The socket may not broadcast.
