@@ -360,9 +360,9 @@ fn a_default_source_address_has_no_lease() {
 /// A restarted process finds its address, and is away until the lease has expired. It once started the address again as soon as
 /// it had quorum, before it had heard where that was.
 ///
-/// An event loop can only be paused a tick later, when the ring knows the probe's result. The node
-/// then returns as a second holder in the ring's eyes, and the address is restarted once.
-#[test]
+/// An event loop is paused a tick later, when its first monitor is planned. That monitor misses the
+/// address after the pause, and the failure once had the address restarted on its new holder too.
+#[apply(on_both_engines!)]
 fn an_address_found_before_a_pause_stays_with_its_next_holder() {
     for (delay, job, has_started) in [(20, 1, true), (1, 1, true), (20, 1, false), (1, 200, false)]
     {

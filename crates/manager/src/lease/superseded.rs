@@ -41,7 +41,9 @@ pub(crate) fn superseded(
     let is_leased = |id: &&str| {
         shared.members_lease().is_some() && config.resource_kinds().leased.contains(*id)
     };
-    let held = hello.own.possibly_held().filter(is_leased);
+    let histories = hello.own.resources.iter();
+    let active = histories.filter(|(_, history)| history.counts_as_active());
+    let held = active.map(|(id, _)| id.as_str()).filter(is_leased);
     let moved = held.filter(runs_elsewhere).filter(is_single);
     moved.map(String::from).collect()
 }

@@ -285,6 +285,14 @@ impl History {
         last.is_some_and(|(_, held)| held)
     }
 
+    /// Returns true if the scheduler counts the resource as active here. Unlike [`Self::may_hold`],
+    /// this includes a resource that a recurring monitor has missed and nobody has stopped since.
+    pub(crate) fn counts_as_active(&self) -> bool {
+        let last = self.records.values().max_by_key(|record| record.call);
+        let is_missed = |record: &Record| record.interval_ms > 0 && record.code == 7;
+        self.may_hold() || last.is_some_and(|record| record.failed() && is_missed(record))
+    }
+
     /// Returns true if the resource was at most probed here.
     pub(crate) fn has_only_monitors(&self) -> bool {
         self.records
