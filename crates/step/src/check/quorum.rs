@@ -4,12 +4,14 @@
 //! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed yet that its ring is broken still shows
 //! its last verdict. So each verdict is checked at the moment at which it is given. Two majorities share a node, and a node is in one ring
 //! at a time, so two rings with disjoint members are never both quorate. `two_node` is the documented exception for a cluster of two, and
-//! isn't checked. With `last_man_standing`, a node that has had quorum may keep it in a smaller
-//! ring; `sims/model` checks that option's rules. Source: votequorum(5).
+//! isn't checked. With `last_man_standing`, half of the votes of a member's earlier quorate ring are
+//! enough. Source: votequorum(5).
 
-use ringwright_totem::Event;
+use std::collections::BTreeMap;
+
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::Configuration;
+use ringwright_totem::{Event, NodeId};
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};
@@ -25,40 +27,54 @@ pub fn is_majority(members: usize, options: &Options) -> bool {
 
 /// Checks a history.
 pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
-    for (incarnation, entries) in history.by_incarnation() {
-        let options = settings.quorum_of(incarnation.node);
-        let mut installed: Option<&Configuration> = None;
-        let mut has_had_majority = false;
-        for (at, kind) in entries {
-            match kind {
-                RecordKind::Event(Event::Regular(ring)) => installed = Some(ring),
-                RecordKind::Event(Event::Quorum {
-                    quorate,
-                    members,
-                    ring_id,
-                }) => {
-                    let current = installed
-                        .is_some_and(|ring| ring.ring_id == *ring_id && ring.members == *members);
-                    ensure(current, PROPERTY, at, || {
-                        format!(
-                            "{incarnation} has a verdict for {ring_id} of {members:?} while in {installed:?}"
-                        )
-                    })?;
-                    // A quorum device may give its votes to any side.
-                    let allowed = options.exclusivity().basis(members).is_some()
-                        || options.two_node != 0
-                        || options.device.is_some()
-                        || options.last_man_standing != 0 && has_had_majority;
-                    has_had_majority |= *quorate;
-                    ensure(!quorate || allowed, PROPERTY, at, || {
-                        format!(
-                            "{incarnation} is quorate with {members:?} of {} nodes",
-                            settings.nodes
-                        )
-                    })?;
-                }
-                _ => {}
+    let options: BTreeMap<_, _> = (settings.ids().into_iter())
+        .map(|node| (node, settings.quorum_of(node)))
+        .collect();
+    let mut installed = BTreeMap::<NodeId, &Configuration>::new();
+    // For each running node, the fewest votes with which it has had quorum.
+    let mut fewest_votes = BTreeMap::<NodeId, u32>::new();
+    for record in &history.records {
+        let (at, incarnation, node) = (record.at, record.incarnation, record.incarnation.node);
+        match &record.kind {
+            RecordKind::Started(_) => {
+                installed.remove(&node);
+                fewest_votes.remove(&node);
             }
+            RecordKind::Event(Event::Regular(ring)) => _ = installed.insert(node, ring),
+            RecordKind::Event(Event::Quorum {
+                quorate,
+                members,
+                ring_id,
+            }) => {
+                let ring = installed.get(&node);
+                let current =
+                    ring.is_some_and(|it| it.ring_id == *ring_id && it.members == *members);
+                ensure(current, PROPERTY, at, || {
+                    format!(
+                        "{incarnation} has a verdict for {ring_id} of {members:?} while in {ring:?}"
+                    )
+                })?;
+                if !quorate {
+                    continue;
+                }
+                let options = &options[&node];
+                let present = options.nodes.iter().filter(|(it, _)| members.contains(it));
+                let votes: u32 = present.map(|(_, votes)| votes).sum();
+                // A node that joins adopts the lowered expected votes of the quorate members.
+                let mut earlier = members.iter().filter_map(|it| fewest_votes.get(it));
+                // A quorum device may give its votes to any side.
+                let allowed = options.exclusivity().basis(members).is_some()
+                    || options.two_node != 0
+                    || options.device.is_some()
+                    || options.last_man_standing != 0 && earlier.any(|it| 2 * votes >= *it);
+                ensure(allowed, PROPERTY, at, || {
+                    let nodes = settings.nodes;
+                    format!("{incarnation} is quorate with {members:?} of {nodes} nodes")
+                })?;
+                let fewest = fewest_votes.entry(node).or_insert(votes);
+                *fewest = votes.min(*fewest);
+            }
+            _ => {}
         }
     }
     Ok(())
@@ -80,6 +96,21 @@ mod tests {
             check(&f.history, &f.settings).unwrap_err().property,
             PROPERTY
         );
+    }
+
+    #[test]
+    fn the_last_men_standing_need_half_of_an_earlier_quorate_ring() {
+        let is_allowed = |rings: &[&[u32]]| {
+            let mut f = HistoryBuilder::ring_of(7);
+            f.settings.quorum.last_man_standing = 1;
+            for (seq, ring) in (9..).step_by(4).zip(rings) {
+                f.move_to(ring, seq, ring).verdict(ring[0], seq, ring, true);
+            }
+            check(&f.history, &f.settings).is_ok()
+        };
+        assert!(is_allowed(&[&[1, 2, 3, 4], &[1, 2, 3], &[1, 2]]));
+        assert!(!is_allowed(&[&[1, 2, 3, 4, 5], &[1, 2]]));
+        assert!(!is_allowed(&[&[1, 2, 3, 4], &[5, 6, 7]]));
     }
 
     #[test]
