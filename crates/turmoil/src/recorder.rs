@@ -280,8 +280,7 @@ impl Recorder {
                 let last = token.and_then(|_| self.owners.insert(item.clone(), host.clone()));
                 if last.is_some_and(|last| last != host) {
                     // A resource only counts once its start has succeeded.
-                    let is_resource = group.starts_with("resource ");
-                    self.work.failovers += usize::from(self.has_faults && !is_resource);
+                    self.work.failovers += usize::from(self.has_faults && !item.is_resource());
                     self.triggers.insert((Trigger::Failover, host.clone()));
                 }
                 self.push(host, Event::Ownership(item, token));

@@ -27,6 +27,23 @@ pub(crate) struct Item {
     pub(crate) key: Vec<u8>,
 }
 
+impl Item {
+    pub(crate) fn is_resource(&self) -> bool {
+        self.group.starts_with("resource ")
+    }
+
+    /// Returns the words for a host that gains this item, or else ceases to have it.
+    pub(crate) fn verb(&self, is_gained: bool) -> &'static str {
+        match (self.is_resource(), is_gained) {
+            // The start may still fail.
+            (true, true) => "begins to start",
+            (true, false) => "gives up",
+            (false, true) => "wins",
+            (false, false) => "loses",
+        }
+    }
+}
+
 /// Something that has happened in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Event {
@@ -99,7 +116,7 @@ impl fmt::Display for Event {
             Self::Members(ids, true) => write!(f, "members {ids:?}, with quorum"),
             Self::Members(ids, false) => write!(f, "members {ids:?}, without quorum"),
             Self::Ownership(item, token) => {
-                let verb = if token.is_some() { "wins" } else { "loses" };
+                let verb = item.verb(token.is_some());
                 let part = if item.key.is_empty() {
                     ""
                 } else {

@@ -243,8 +243,11 @@ fn row(line: &Line<'_>) -> String {
     };
     let hosts = line.hosts.iter().copied().collect::<Vec<_>>().join(" ");
     let seconds = line.first.time.as_secs_f64();
-    cut(&format!(
-        " {seconds:7.3} s  {hosts:8}  {}{times}",
-        line.text
-    ))
+    // The cause of a warning, such as an agent's error, comes at the end of the warning.
+    let is_warning = matches!(
+        line.first.event,
+        Event::Node(_) | Event::Program(Level::ERROR | Level::WARN, _)
+    );
+    let text = format!(" {seconds:7.3} s  {hosts:8}  {}{times}", line.text);
+    cut(&text, if is_warning { 2 } else { 1 })
 }

@@ -216,9 +216,9 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
     for (anchor, Entry { time, host, event }) in rows.iter().enumerate() {
         let text = match event {
             Event::Ownership(item, Some(token)) => {
-                format!("wins {} with token {token}", item_name(item))
+                format!("{} {} with token {token}", item.verb(true), item_name(item))
             }
-            Event::Ownership(item, None) => format!("loses {}", item_name(item)),
+            Event::Ownership(item, None) => format!("{} {}", item.verb(false), item_name(item)),
             _ => event.to_string(),
         };
         let class = class(event);

@@ -25,13 +25,13 @@ pub(super) fn wrap(text: &str) -> String {
     wrapped.trim_end().into()
 }
 
-/// Cuts a text to one line.
-pub(super) fn cut(text: &str) -> String {
-    let text = text.replace('\n', " ");
-    if text.chars().count() <= WIDTH {
-        text
+/// Cuts a text to as many characters as fit into so many lines, and wraps the result.
+pub(super) fn cut(text: &str, lines: usize) -> String {
+    let (text, most) = (text.replace('\n', " "), WIDTH * lines);
+    if text.chars().count() <= most {
+        wrap(&text)
     } else {
-        text.chars().take(WIDTH - 1).chain(['…']).collect()
+        wrap(&String::from_iter(text.chars().take(most - 1).chain(['…'])))
     }
 }
 
