@@ -13,7 +13,7 @@ use ringwright_totem::NodeId;
 
 use super::daemon::Program;
 use super::loops::Loops;
-use super::{Cluster, Host, Placement, Power};
+use super::{Cluster, Host, HostState, Placement};
 use crate::recorder::Recorder;
 use crate::routes;
 
@@ -212,7 +212,7 @@ impl ClusterBuilder {
                 let host = Host {
                     name: name.clone(),
                     system: loops.system(*id),
-                    power: Power::On,
+                    state: HostState::On,
                     quorum: None,
                 };
                 hosts.insert(*id, host);

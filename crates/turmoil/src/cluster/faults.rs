@@ -5,7 +5,7 @@ use ringwright_step::script::{Link, QdeviceChange, ScriptCommand, Store};
 use ringwright_step::{Machine, World};
 use ringwright_totem::NodeId;
 
-use super::{Cluster, Placement, Power, REBOOT_TIME};
+use super::{Cluster, HostState, Placement, REBOOT_TIME};
 use crate::disk::Files;
 
 /// # Hosts
@@ -17,14 +17,16 @@ impl Cluster {
     #[track_caller]
     pub fn start(&mut self, host: &str) {
         let node = self.id(host);
-        if matches!(self.hosts[&node].power, Power::Stopping | Power::Restarting)
-            && self.world.status(node).is_some()
+        if matches!(
+            self.hosts[&node].state,
+            HostState::Stopping | HostState::Restarting
+        ) && self.world.status(node).is_some()
         {
-            self.set_power(node, Power::Restarting);
+            self.set_state(node, HostState::Restarting);
             return;
         }
         self.note(format!("start {host}"));
-        if !self.set_power(node, Power::On).is_on() {
+        if !self.set_state(node, HostState::On).is_on() {
             self.apply(&ScriptCommand::Up(node));
         }
         // The checks expect less of a node without a store, as after the loss of a disk.
@@ -52,8 +54,8 @@ impl Cluster {
     pub fn stop(&mut self, host: &str) {
         let node = self.id(host);
         self.note(format!("stop {host}"));
-        if self.hosts[&node].power.is_on() && !self.world.is_paused(node) {
-            self.set_power(node, Power::Stopping);
+        if self.hosts[&node].state.is_on() && !self.world.is_paused(node) {
+            self.set_state(node, HostState::Stopping);
         }
         self.apply(&ScriptCommand::Leave(node));
     }
@@ -64,8 +66,8 @@ impl Cluster {
     pub fn kill(&mut self, host: &str) {
         let node = self.id(host);
         self.note(format!("kill {host}"));
-        if self.hosts[&node].power.is_on() {
-            self.set_power(node, Power::On);
+        if self.hosts[&node].state.is_on() {
+            self.set_state(node, HostState::On);
         }
         self.on_world(|world| world.kill(node));
     }
@@ -76,7 +78,7 @@ impl Cluster {
     pub fn power_off(&mut self, host: &str) {
         let node = self.id(host);
         self.note(format!("power off {host}"));
-        self.switch_off(node, Power::Off);
+        self.switch_off(node, HostState::Off);
     }
 
     /// Stops the process of a host's node, as SIGSTOP does. Its kernel goes on answering pings.
@@ -100,13 +102,13 @@ impl Cluster {
     }
 
     /// Returns the earlier state.
-    fn set_power(&mut self, node: NodeId, power: Power) -> Power {
+    fn set_state(&mut self, node: NodeId, state: HostState) -> HostState {
         let host = self.hosts.get_mut(&node).expect("a host");
-        std::mem::replace(&mut host.power, power)
+        std::mem::replace(&mut host.state, state)
     }
 
-    fn switch_off(&mut self, node: NodeId, power: Power) {
-        self.set_power(node, power);
+    fn switch_off(&mut self, node: NodeId, state: HostState) {
+        self.set_state(node, state);
         self.on_world(|world| world.power_off(node));
         // A daemon that was already dead leaves no record of the loss of its address.
         if self.placement == Placement::Pacemaker {
@@ -120,13 +122,13 @@ impl Cluster {
         let now = self.elapsed();
         for node in self.settings.ids() {
             let host = &self.hosts[&node];
-            let (requests, power) = (host.system.take_power_requests(), host.power);
+            let (requests, state) = (host.system.take_power_requests(), host.state);
             // A host that the test has switched off stands for a broken host, and stays off.
-            if !requests.is_empty() && power != Power::Off {
+            if !requests.is_empty() && state != HostState::Off {
                 self.note(format!("the power switch resets {}", host.name));
-                self.switch_off(node, Power::OffUntil(now + REBOOT_TIME));
-            } else if matches!(power, Power::OffUntil(time) if time <= now)
-                || power == Power::Restarting && self.world.status(node).is_none()
+                self.switch_off(node, HostState::OffUntil(now + REBOOT_TIME));
+            } else if matches!(state, HostState::OffUntil(time) if time <= now)
+                || state == HostState::Restarting && self.world.status(node).is_none()
             {
                 self.start(&host.name.clone());
             }

@@ -86,15 +86,15 @@ struct Host {
     name: String,
     /// The machine's operating system, which takes the requests of the power switch.
     system: System,
-    /// Whether the machine has power.
-    power: Power,
+    /// Whether the machine has power, and what is to become of its node.
+    state: HostState,
     /// The quorum options of a node from a builder, once it has started.
     quorum: Option<quorum::Options>,
 }
 
 /// Whether a machine has power, and what is to become of its node.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Power {
+enum HostState {
     /// The machine runs, with or without its node.
     On,
     /// The machine runs, and its node was asked to leave.
@@ -107,7 +107,7 @@ enum Power {
     OffUntil(Duration),
 }
 
-impl Power {
+impl HostState {
     fn is_on(self) -> bool {
         !matches!(self, Self::Off | Self::OffUntil(_))
     }
@@ -231,7 +231,7 @@ impl Cluster {
             let timeline = Timeline::new(history, &Losses::default(), &cluster.settings, now);
             let holders = timeline.holders().into_iter().map(NodeId);
             // The model takes every crash for a kill, which leaves the address in the kernel.
-            let has_power = |id: &NodeId| cluster.hosts[id].power.is_on();
+            let has_power = |id: &NodeId| cluster.hosts[id].state.is_on();
             holders.filter(has_power).collect()
         });
     }

@@ -164,18 +164,13 @@ impl Fault {
     /// Returns the times at which this fault changes something, in a simulation with this many hosts.
     pub(super) fn change_times(&self, hosts: usize) -> Vec<Duration> {
         let Range { start, end } = self.time;
+        let turns = |period: Duration| {
+            let times = (0..).map(move |turn| start + period * turn);
+            times.take_while(move |at| *at < end)
+        };
         let parts: Vec<_> = match self.kind {
-            FaultKind::Busy => {
-                let turns = (0..).map(|turn| start + BUSY_TURN * turn);
-                turns
-                    .take_while(|at| *at < end)
-                    .map(|at| at..at + BUSY_WAIT)
-                    .collect()
-            }
-            FaultKind::LostConnections => {
-                let turns = (0..).map(|turn| start + FORGETTING_TURN * turn);
-                turns.take_while(|at| *at < end).map(|at| at..at).collect()
-            }
+            FaultKind::Busy => turns(BUSY_TURN).map(|at| at..at + BUSY_WAIT).collect(),
+            FaultKind::LostConnections => turns(FORGETTING_TURN).map(|at| at..at).collect(),
             FaultKind::Resize => (0..hosts)
                 .flat_map(|place| self.restarts(place, hosts))
                 .collect(),
