@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_sims::script::{Link, ScriptCommand, Store};
-use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup};
+use ringwright_sims::{Implementation, Rng, ScriptedCluster, Settings, Setup, Step};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::ring::{self, FailureDetection, GatherReason, PhaseName};
 use ringwright_totem::{Event, NodeId};
@@ -99,9 +99,11 @@ fn a_killed_process_is_detected_within_rotations() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_cut_off_host_is_detected_ten_times_sooner() {
-    for nodes in [3, 8, 16] {
+    // On turmoil each hop takes a tick, which in a large ring adds up to more than the margin.
+    let is_timed = |nodes: &u32| *nodes <= 5 || !Step::has_loops_throughout();
+    for nodes in [3, 5, 8, 16].into_iter().filter(is_timed) {
         for gone in [1, nodes] {
             let mut c = started(settings(nodes, 5));
             let others = but(nodes, gone);

@@ -169,7 +169,7 @@ fn a_busy_machine_loses_only_the_killed_node() {
 
 /// The delayed member hears one node before the others, and gives up on those. Or it replies to a suspicion that was withdrawn long ago, by
 /// a node that is now silent because it waits for its commit token.
-#[test]
+#[apply(long_on_both_engines!)]
 fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
     for seed in 1..=12 {
         let mut c = idle(settings(&conf(5, "transport: udpu"), &[], seed));

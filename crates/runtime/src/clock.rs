@@ -19,6 +19,8 @@ pub struct Clock {
     drift_ppm: i32,
     /// How long the machine had been suspended before `origin`; `None` on a simulated machine.
     suspended_before: Option<Duration>,
+    /// How long a simulated machine's clock had stood still before `origin`.
+    stopped_before: Duration,
 }
 
 impl Clock {
@@ -27,6 +29,7 @@ impl Clock {
         let simulated = host::simulated();
         Self {
             suspended_before: simulated.is_none().then(platform::time_suspended),
+            stopped_before: time_stopped(),
             origin: time::Instant::now(),
             drift_ppm: simulated.map_or(0, |host| host.clock_error()),
         }
@@ -39,10 +42,16 @@ impl Clock {
 
     /// Returns the time since the clock's start.
     pub fn elapsed(self) -> Duration {
+        let elapsed = self.shifted_origin().elapsed();
         match self.drift_ppm {
-            0 => self.suspended() + self.origin.elapsed(),
-            error => scaled(self.origin.elapsed(), MILLION + i128::from(error), MILLION),
+            0 => self.suspended() + elapsed,
+            error => scaled(elapsed, MILLION + i128::from(error), MILLION),
         }
+    }
+
+    /// Returns the origin, moved by the time for which a simulated clock has stood still since.
+    fn shifted_origin(self) -> time::Instant {
+        self.origin + time_stopped().saturating_sub(self.stopped_before)
     }
 
     /// Returns how long the machine has been suspended since the clock's start.
@@ -60,11 +69,17 @@ impl Clock {
     /// Returns the instant of tokio's clock at which this clock shows that `time` has elapsed since its start. A later suspension
     /// makes that instant too late, so a lease must be compared with [`Clock::elapsed`] instead.
     pub fn after(self, time: Duration) -> time::Instant {
+        let origin = self.shifted_origin();
         match self.drift_ppm {
-            0 => self.origin + time.saturating_sub(self.suspended()),
-            error => self.origin + scaled(time, MILLION, MILLION + i128::from(error)),
+            0 => origin + time.saturating_sub(self.suspended()),
+            error => origin + scaled(time, MILLION, MILLION + i128::from(error)),
         }
     }
+}
+
+/// Returns how long a simulated machine's clock has stood still; zero on a real machine.
+fn time_stopped() -> Duration {
+    host::simulated().map_or(Duration::ZERO, |host| host.time_stopped())
 }
 
 /// Multiplies a duration by `by / of`. The result is rounded up, so that no deadline comes early.

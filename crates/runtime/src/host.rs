@@ -54,6 +54,9 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Returns how much faster than tokio's clock the machine's clock runs, in parts per million.
     fn clock_error(&self) -> i32;
 
+    /// Returns how long the machine's clock has stood still in all, as a hypervisor can make it.
+    fn time_stopped(&self) -> Duration;
+
     /// Returns `Pending` while the process is paused, and wakes the task when it resumes.
     fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()>;
 

@@ -125,6 +125,8 @@ struct State {
     power_requests: Vec<PowerRequest>,
     /// Host names that resolve to another address than the turmoil host of that name.
     aliases: BTreeMap<String, IpAddr>,
+    /// How long the machine's clock has stood still.
+    time_stopped: Duration,
     /// The machine's source of randomness.
     rng: Rng,
 }
@@ -218,6 +220,7 @@ impl System {
             keeps_power: false,
             power_requests: Vec::new(),
             aliases: BTreeMap::new(),
+            time_stopped: Duration::ZERO,
             rng,
         };
         Self {
@@ -305,6 +308,12 @@ impl System {
     /// Lets this machine's nodes find a name at this address.
     pub(crate) fn set_alias(&self, name: &str, address: IpAddr) {
         self.state().aliases.insert(name.to_owned(), address);
+    }
+
+    /// Sets the clock of a paused machine back, as if the clock had stood still for that time.
+    #[cfg(feature = "cluster")]
+    pub(crate) fn set_clock_back(&self, time: Duration) {
+        self.state().time_stopped += time;
     }
 
     /// Stops all tasks of the process, or lets them run again.
@@ -439,6 +448,10 @@ impl host::SimulatedMachine for System {
 
     fn clock_error(&self) -> i32 {
         self.clock_error
+    }
+
+    fn time_stopped(&self) -> Duration {
+        self.state().time_stopped
     }
 
     fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()> {

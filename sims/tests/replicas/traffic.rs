@@ -93,3 +93,28 @@ fn a_member_that_falls_behind_is_reported_at_once() {
     let lag = lab.status(&lists[1]).lag;
     assert_eq!(Vec::from_iter(lag.into_values()), [0, 0, 1]);
 }
+
+/// The times for which reports wait, and after which a call counts as alone, are fixed.
+#[test]
+fn lone_commands_over_slow_links_leave_all_voters_healthy_and_the_sequencer_in_place() {
+    let (mut lab, lists) = idle_lists(ms(100));
+    for (one, other) in [(1, 2), (1, 3), (2, 3)] {
+        lab.sim.set_link_latency(name(one), name(other), ms(100));
+    }
+    // The ring and the replicas first have to get used to the latency.
+    for list in lists.iter().cycle().take(6) {
+        lab.begin_command(list);
+        lab.pass(ms(5000));
+    }
+    let before = lab.status(&lists[0]);
+    for list in lists.iter().cycle().take(6) {
+        lab.begin_command(list);
+        for list in lists.iter().cycle().take(60) {
+            lab.pass(ms(50));
+            assert_eq!(lab.status(list).healthy_voters.len(), 3);
+        }
+    }
+    let after = lab.status(&lists[0]);
+    assert_eq!(after.commands, before.commands + 6);
+    assert_eq!(after.sequencer_changes, before.sequencer_changes);
+}

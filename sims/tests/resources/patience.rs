@@ -303,7 +303,7 @@ fn a_single_long_pause_leaves_leases_brief() {
     }
 }
 
-#[test]
+#[apply(on_both_engines!)]
 fn a_suspended_owner_gives_way_when_it_returns() {
     for (nodes, transport, time) in [
         (3, "udpu", 5),

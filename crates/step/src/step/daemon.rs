@@ -260,10 +260,7 @@ impl Step {
     }
 
     pub(crate) fn set_clock_back(&mut self, id: NodeId, time: Duration) {
-        assert!(
-            self.loops.is_none(),
-            "the clock of an event loop can't stop"
-        );
+        self.order(id, Order::SetClockBack(time));
         self.host(id).clock.subtract_suspension(time);
     }
 

@@ -82,6 +82,8 @@ pub enum Order<'a> {
     End(UnsyncedWrites),
     /// The daemon's process is paused or resumed.
     Pause(bool),
+    /// The clock has stood still for this long, during a pause that hasn't ended yet.
+    SetClockBack(Duration),
     /// The disk loses all its files.
     WipeDisk,
     /// Each sync takes this long from now on.
@@ -122,7 +124,8 @@ pub enum Report {
     Event(Box<totem::Event>),
     /// The node has delivered a message or a membership of a group.
     Group(group::Event),
-    /// A request or an event of the resource manager. Its times are the engine's.
+    /// A request or an event of the resource manager. Its times are those of the
+    /// engine's clock for the machine.
     Manager(Box<manager::Output>),
     /// A client has sent this message.
     Sent(MessageId),
@@ -191,6 +194,12 @@ impl Step {
         let is_used = THREAD_LOOPS.take().is_some_and(|(_, is_used)| is_used);
         result.unwrap_or_else(|panic| resume_unwind(panic));
         assert!(is_used, "the test has created no engine on its own thread");
+    }
+
+    /// Returns true within [`Self::with_loops_throughout`].
+    #[must_use]
+    pub fn has_loops_throughout() -> bool {
+        THREAD_LOOPS.get().is_some()
     }
 
     /// Returns true if the daemons run the production event loop.

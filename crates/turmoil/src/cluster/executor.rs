@@ -11,7 +11,7 @@ use ringwright_node::unstable::manager::resource::{
     Action, AttemptId, Fencing, Lease, Outcome, Renewal, WatchdogLease,
 };
 use ringwright_node::unstable::manager::{Input, Output, RevocationNonce, StoredCib};
-use ringwright_runtime::{Executor, FileStore, Store};
+use ringwright_runtime::{Executor, FileStore, Store, host};
 use ringwright_step::Incarnation;
 use ringwright_step::hosted::Report;
 use ringwright_totem::{Instant, NodeId, Stable};
@@ -58,11 +58,13 @@ impl Drop for CancelOnDrop<'_> {
     }
 }
 
-/// Converts a time of this host's tokio runtime to the engine's time.
+/// Converts a time of this host's tokio runtime to the engine's clock for the machine.
 fn engine_time(at: time::Instant) -> Instant {
     let here = time::Instant::now();
     let there = turmoil::sim_elapsed().expect("called within a simulation");
-    Instant::ZERO + (there + at.duration_since(here)).saturating_sub(here.duration_since(at))
+    let stopped = host::simulated().map_or(Duration::ZERO, |host| host.time_stopped());
+    let behind = here.duration_since(at) + stopped;
+    Instant::ZERO + (there + at.duration_since(here)).saturating_sub(behind)
 }
 
 impl Engine {

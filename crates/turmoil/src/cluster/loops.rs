@@ -220,6 +220,7 @@ impl EventLoops for Loops {
             Order::Launch(process) => self.launch(node, *process),
             Order::End(writes) => self.end(node, writes),
             Order::Pause(is_paused) => host.system.set_pause(is_paused.then_some(OPEN_PAUSE)),
+            Order::SetClockBack(time) => host.system.set_clock_back(time),
             Order::WipeDisk => host.system.disk.restore(Files::default()),
             Order::SyncTime(time) => host.system.disk.set_sync_time(time),
             Order::Interface(interface) => {
