@@ -101,6 +101,9 @@ PARTS = [
          f"{TEST} {SHARED} -p ringwright-model --test votequorum {LONG} --nocapture", ("crates/totem", "sims/model")),
     Part("holders", "every sequence of up to 4 faults on leases, under each kind of quorum",
          f"{TEST} {SHARED} -p ringwright-manager --lib {LONG} --nocapture", ("crates/totem", "crates/manager")),
+    Part("lists", "every order of events in changes of the list of nodes, and 2,000 lives of nodes",
+         f"{TEST} {SHARED} -p ringwright-node --lib {LONG} --nocapture && "
+         f"RINGWRIGHT_SCHEDULES=2000 {TEST} {SHARED} -p ringwright-node --test node lives::", ("crates/totem", "crates/manager", "crates/node")),
     Part("mutants", "each deliberate fault is found", "crates/xtask/mutants {}", (*LIBRARY, "sims", "crates/xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "crates/xtask/fuzz 300 {}", (*PROGRAMS, "fuzz", "crates/xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",

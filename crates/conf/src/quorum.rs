@@ -67,6 +67,7 @@ impl Quorum {
             last_man_standing_window: u32("last_man_standing_window"),
             device,
             counts_own_list: false,
+            witnesses: Vec::new(),
         };
         Self { provider, options }
     }

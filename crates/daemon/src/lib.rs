@@ -29,7 +29,6 @@ mod reload_results;
 mod scheduling;
 mod server;
 mod systemd;
-mod unplugged;
 mod watchdog;
 
 use std::io::Read;
@@ -290,7 +289,7 @@ async fn run_node(
         .map(|it| tokio::task::spawn_local(watchdog::feed(it, handle.clone())));
     let node = handle.clone();
     let unplugged = tokio::task::spawn_local(async move {
-        unplugged::publish(&node, &name, interfaces).await;
+        ringwright_runtime::linux::publish_unplugged(&node, &name, interfaces).await;
     });
     let exit = run_until_end(listener, Rc::new(Daemon::new(handle, file)), signals).await;
     unplugged.abort();

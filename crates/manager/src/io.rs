@@ -4,7 +4,7 @@
 //! Most outputs are requests to the *executor*, which is the caller's code that runs agents and changes the host. The executor answers with
 //! an input.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
@@ -36,9 +36,23 @@ pub struct Settings {
     pub(crate) watchdog: Option<Duration>,
     /// The announced reset delay and the guarded services that an earlier process on this host has left.
     pub(crate) watchdog_lease: Option<(Duration, BTreeSet<String>)>,
+    /// See [`Settings::with_attributes`].
+    #[cfg_attr(
+        feature = "snapshot",
+        serde(default, skip_serializing_if = "BTreeMap::is_empty")
+    )]
+    pub(crate) attributes: BTreeMap<String, String>,
 }
 
 impl Settings {
+    /// Sets the node's first attributes, which the members know before their first plan with this
+    /// node. Default: none.
+    #[must_use]
+    pub fn with_attributes(mut self, attributes: BTreeMap<String, String>) -> Self {
+        self.attributes = attributes;
+        self
+    }
+
     /// Sets the last stored configuration. Default: none, as on the first start, or if it was damaged.
     #[must_use]
     pub fn with_stored_config(mut self, config: Option<StoredCib>) -> Self {

@@ -32,6 +32,7 @@ mod codec;
 mod config;
 mod device;
 mod dispatch;
+pub mod embedded;
 mod fencing;
 mod graph;
 mod input;
@@ -191,6 +192,10 @@ impl Manager {
             hosts,
             quorum,
         } = nodes;
+        let own = NodeStatus {
+            attributes: settings.attributes,
+            ..NodeStatus::new(&name, PROTOCOL_VERSION)
+        };
         let others = PeerLeases::new(&quorum, timing, now);
         Self {
             cx: Context {
@@ -211,7 +216,7 @@ impl Manager {
             leaving: None,
             shared,
             planning: Planning::default(),
-            own: NodeStatus::new(&name, PROTOCOL_VERSION),
+            own,
             local: JobQueue::new(match settings.jobs {
                 0 => DEFAULT_JOBS,
                 jobs => jobs as usize,

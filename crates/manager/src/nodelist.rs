@@ -44,7 +44,15 @@ impl Nodelist {
 impl From<&ringwright_totem::Config> for Nodelist {
     fn from(config: &ringwright_totem::Config) -> Self {
         let mut list = Self::default();
-        for node in config.nodes() {
+        let witnesses = config
+            .quorum()
+            .map_or(&[][..], |options| &options.witnesses);
+        // A witness runs nothing, so the members needn't fence it if they have never seen it.
+        for node in config
+            .nodes()
+            .iter()
+            .filter(|node| !witnesses.contains(&node.id))
+        {
             let links = node.links.iter().copied();
             let addresses = links.chain(node.address.parse().ok());
             list.add(node.id, &node.cib_name(), addresses);

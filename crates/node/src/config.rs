@@ -1,17 +1,20 @@
 //! [`Config`], the description of a cluster, and the errors of starting a node with it.
 
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use ringwright_totem::NodeId;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{self as totem, NodeId};
 
+use crate::io::StartError;
 use crate::knet;
 use crate::links::LinkSettings;
-use crate::quorum::{self, Quorum};
+use crate::peers::{AgreementSettings, check_addresses};
+use crate::quorum::Quorum;
 use crate::secret::Secret;
 
 /// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't forbid fragmentation, so the node can't
@@ -27,6 +30,12 @@ pub struct Config {
     pub(crate) me: u32,
     /// The id and the address of each node.
     pub(crate) peers: Vec<(u32, SocketAddr)>,
+    /// See [`Config::second_link`].
+    second_addresses: BTreeMap<u32, SocketAddr>,
+    /// See [`Config::witness`].
+    witnesses: BTreeSet<u32>,
+    /// True after [`Config::corosync_key`].
+    pub(crate) is_beside_corosync: bool,
     /// See [`Config::key`] and [`Config::corosync_key`].
     secret: Option<Secret>,
     /// See [`Config::cluster_name`].
@@ -44,37 +53,12 @@ pub struct Config {
     pub(crate) declaration: crate::resources::Declaration,
 }
 
-/// Why a node can't start. Leave the stored state as it is.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum StartError {
-    /// A setting, a resource or a constraint is invalid. The text names it, and says why.
-    #[error("{0}")]
-    Invalid(String),
-    /// The stored state is damaged.
-    #[error(
-        "the stored state is damaged: move it away, and start without it while the other nodes run"
-    )]
-    Damaged,
-    /// The stored state is intact, but has this version of the format, which another release has written.
-    #[error(
-        "the stored state has format {0}, which this release can't read: run the release that wrote it"
-    )]
-    OtherFormat(u32),
-    /// The stored state belongs to the node with this id.
-    #[error("the stored state belongs to node {0}")]
-    OtherNode(NodeId),
-}
-
-impl StartError {
-    pub(crate) fn invalid(why: impl core::fmt::Display) -> Self {
-        Self::Invalid(why.to_string())
-    }
-}
-
 impl Config {
     /// Describes a cluster for its node `me`. `peers` has the id (1 to 65535) and the address of every node, including `me`. Each node must
-    /// send from its listed address. To change the list, add or remove one node at a time, and restart all nodes one after another.
+    /// send from its listed address.
+    ///
+    /// The list only counts until the node has met a majority. Then the cluster's stored list is in
+    /// force, which a [`PeerChange`](crate::PeerChange) changes.
     pub fn new(
         me: impl Into<NodeId>,
         peers: impl IntoIterator<Item = (impl Into<NodeId>, SocketAddr)>,
@@ -85,6 +69,9 @@ impl Config {
                 .into_iter()
                 .map(|(id, address)| (id.into().0, address))
                 .collect(),
+            second_addresses: BTreeMap::new(),
+            witnesses: BTreeSet::new(),
+            is_beside_corosync: false,
             secret: None,
             name: String::new(),
             quorum: None,
@@ -96,6 +83,26 @@ impl Config {
         }
     }
 
+    /// Makes one of the peers a *witness*, which votes and stores the list of nodes, but runs no
+    /// resource and is never fenced. With a witness, a pair survives the loss of any one machine.
+    /// The witness ignores the resources of its own settings, so it can run the same program.
+    pub fn witness(mut self, node: impl Into<NodeId>) -> Self {
+        self.witnesses.insert(node.into().0);
+        self
+    }
+
+    /// Gives nodes a second address each, on another network. Two nodes that both have one use that
+    /// network while the first doesn't work between them. The program needs a second socket, whose
+    /// datagrams have `link: 1`. Source: kronosnet's redundant links, in passive mode.
+    pub fn second_link(
+        mut self,
+        peers: impl IntoIterator<Item = (impl Into<NodeId>, SocketAddr)>,
+    ) -> Self {
+        let peers = peers.into_iter();
+        self.second_addresses = peers.map(|(id, at)| (id.into().0, at)).collect();
+        self
+    }
+
     /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
     /// bytes. Whoever has the secret can read and change everything. A node needs either this key or [`Config::corosync_key`].
     ///
@@ -103,17 +110,19 @@ impl Config {
     /// replication.
     pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.secret = Some(Secret::new(secret.as_ref()));
+        self.is_beside_corosync = false;
         self
     }
 
     /// Sets the content of corosync's file `authkey` as the key, so that the node can join a ring of corosync 3 nodes.
     ///
-    /// Their corosync.conf must list this node, and have `transport: knet` with one link, `crypto_cipher: aes256`, `crypto_hash: sha256`,
+    /// Their corosync.conf must list this node, and have `transport: knet` with the same links, `crypto_cipher: aes256`, `crypto_hash: sha256`,
     /// no compression, and votequorum with one vote for each node. Give this node the same [`Config::token_timeout`] and
     /// [`Config::quorum`]. The corosync nodes vote, and their programs can join the [group](Config::group), but they run none of this
-    /// node's resources.
+    /// node's resources. The list of nodes is then fixed, and can't have a witness.
     pub fn corosync_key(mut self, authkey: impl AsRef<[u8]>) -> Self {
         self.secret = Some(Secret::authkey(authkey.as_ref()));
+        self.is_beside_corosync = true;
         self
     }
 
@@ -179,22 +188,33 @@ impl Config {
         self
     }
 
-    /// Checks the peers, the timers and the rule for quorum, and returns the ring's configuration.
-    pub(crate) fn ring(&self) -> Result<totem::Config, StartError> {
-        let ids = self.ids().map_err(StartError::Invalid)?;
-        let timing = Timing::resolve(&self.timing, ids.len()).map_err(StartError::invalid)?;
-        let (votes, _) = quorum::resolve(self.quorum, &ids).map_err(StartError::Invalid)?;
-        Ok(totem::Config::new(self.me, ids)
-            .with_timing(timing)
-            .with_quorum(Some(votes)))
+    /// Checks the addresses, and returns what these settings say about the list of nodes.
+    pub(crate) fn agreement(&self) -> Result<AgreementSettings, StartError> {
+        check_addresses(&self.peers).map_err(StartError::Invalid)?;
+        if self.peers.iter().all(|(id, _)| *id != self.me) {
+            let why = format!("this is node {}, which isn't among the peers", self.me);
+            return Err(StartError::Invalid(why));
+        } else if self.is_beside_corosync && !self.witnesses.is_empty() {
+            return Err(StartError::invalid(
+                "a ring of corosync can't have a witness",
+            ));
+        }
+        let addresses = self.peers.iter().map(|(id, at)| (*id, at.to_string()));
+        Ok(AgreementSettings {
+            me: self.me,
+            addresses: addresses.collect(),
+            second_addresses: self.second_addresses.clone(),
+            witnesses: self.witnesses.clone(),
+            quorum: self.quorum,
+            timing: self.timing.clone(),
+            // Beside corosync nothing is handed over, so an empty directory is no reason to wait.
+            is_durable: !self.is_beside_corosync,
+            resolves_names: false,
+        })
     }
 
-    /// Checks the key, and returns the settings of the links.
-    pub(crate) fn links(&self, timing: &Timing) -> Result<LinkSettings, StartError> {
-        let mut paths = knet::Config::new(NodeId(self.me), timing.token()).with_mtu(MTU);
-        for (id, address) in self.peers.iter().filter(|(id, _)| *id != self.me) {
-            paths = paths.with_path(NodeId(*id), 0, *address);
-        }
+    /// Checks the key, and returns the settings of the links with these paths.
+    pub(crate) fn links(&self, paths: knet::Config) -> Result<LinkSettings, StartError> {
         let secret = self.secret.as_ref().ok_or_else(|| {
             StartError::invalid("the node has no key: give all nodes the same with `key`")
         })?;
@@ -203,34 +223,11 @@ impl Config {
             .map_err(StartError::invalid)?;
         Ok(LinkSettings::new(paths, Some(credentials)))
     }
+}
 
-    /// Checks the peers, and returns their ids.
-    fn ids(&self) -> Result<Vec<u32>, String> {
-        for (index, (id, address)) in self.peers.iter().enumerate() {
-            if address.ip().is_unspecified() || address.port() == 0 {
-                return Err(format!("node {id} can't be reached at {address}"));
-            }
-            for (other, known) in &self.peers[..index] {
-                if other == id {
-                    return Err(format!("node {id} is listed twice"));
-                } else if known == address {
-                    return Err(format!("nodes {other} and {id} are both at {address}"));
-                } else if known.is_ipv4() != address.is_ipv4() {
-                    return Err(format!(
-                        "nodes {other} and {id} have different versions of IP"
-                    ));
-                }
-            }
-        }
-        let ids: Vec<_> = self.peers.iter().map(|(id, _)| *id).collect();
-        if !ids.contains(&self.me) {
-            return Err(format!(
-                "this is node {}, which isn't among the peers",
-                self.me
-            ));
-        }
-        Ok(ids)
-    }
+/// Returns the settings of a node's links, without any path.
+pub(crate) fn link_config(me: NodeId, timing: &Timing) -> knet::Config {
+    knet::Config::new(me, timing.token()).with_mtu(MTU)
 }
 
 /// Converts a program's token timeout to corosync's `token`, in milliseconds.

@@ -32,6 +32,8 @@ pub enum Topic {
     Ping,
     /// The answer to [`Topic::Ping`].
     Pong,
+    /// A node's status in the agreement on the list of nodes.
+    Peers,
 }
 
 impl Topic {

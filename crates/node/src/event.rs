@@ -6,6 +6,8 @@ use core::fmt;
 
 use ringwright_totem::{NodeId, RingId};
 
+use crate::peer_list::{PeerChangeError, PeerList};
+
 /// News from a node. `Display` gives one line for a log, whose wording may change in any release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -14,7 +16,11 @@ pub enum Event {
     Ring(Ring),
     /// The members or the quorum have changed.
     Members(Members),
-    /// A resource has started or stopped on some node, or the nodes on standby have changed.
+    /// This node counts its quorum by another list of nodes, or by another rule.
+    Peers(PeerList),
+    /// The answer to [`Input::ChangePeers`](crate::Input::ChangePeers).
+    PeersChanged(Result<(), PeerChangeError>),
+    /// A resource has started, stopped or failed on some node, or the nodes on standby have changed.
     #[cfg(feature = "resources")]
     Placement(Placement),
     /// An event of the [process group](crate::Config::group).
@@ -66,6 +72,10 @@ pub struct Members {
     pub present: BTreeSet<NodeId>,
     /// True if these nodes have [quorum](crate::Quorum).
     pub is_quorate: bool,
+    /// True if the other members would keep quorum after the loss of any one member. A pair loses
+    /// its failover with its witness, for example. This is always false on a node with replication
+    /// that has neither resources nor a rule for quorum.
+    pub has_failover: bool,
 }
 
 /// Where the resources run, as far as one node knows. The view may lag, so only a resource's lease
@@ -79,6 +89,34 @@ pub struct Placement {
     pub resources: BTreeMap<String, Option<NodeId>>,
     /// The present nodes that are on standby, and have stopped all their resources.
     pub standby: BTreeSet<NodeId>,
+    /// The failures on the present nodes, until they are forgotten or cleaned up.
+    pub failures: alloc::vec::Vec<Failure>,
+}
+
+/// A recent failure of a resource on one node. `Display` gives one line for a log.
+#[cfg(feature = "resources")]
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Failure {
+    /// The resource's name.
+    pub resource: String,
+    /// The node on which the resource has failed.
+    pub node: NodeId,
+    /// What has happened, such as `its start failed: the disk is full`.
+    pub reason: String,
+    /// True if the resource was restarted on that node, and works again.
+    pub has_recovered: bool,
+}
+
+#[cfg(feature = "resources")]
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} on node {}: {}",
+            self.resource, self.node, self.reason
+        )
+    }
 }
 
 #[cfg(feature = "resources")]
@@ -105,7 +143,9 @@ impl fmt::Display for Placement {
         }
         self.standby
             .iter()
-            .try_for_each(|node| write!(f, "; node {node} on standby"))
+            .try_for_each(|node| write!(f, "; node {node} on standby"))?;
+        let mut failures = self.failures.iter();
+        failures.try_for_each(|failure| write!(f, "; {failure}"))
     }
 }
 
@@ -130,11 +170,20 @@ pub enum DiagnosticKind {
     Paused,
     /// Datagrams were dropped, for example because they have another key.
     Dropped,
-    /// The node with this id has another rule for quorum, or other peers. A cut may then start
-    /// resources twice.
+    /// At the cluster's first start, the node with this id has another rule for quorum, or other
+    /// peers. A cut may then start resources twice.
     QuorumDiffers(NodeId),
-    /// The cluster hasn't accepted this node's resources.
+    /// The cluster hasn't accepted the members' resources.
     DeclarationRefused,
+    /// The members declare a resource differently, as during an upgrade.
+    DeclarationsDiffer,
+    /// The constraints let a resource run nowhere, even if all nodes are present.
+    Unsatisfiable,
+    /// The cluster's stored list of nodes is in force, and differs from this node's settings. That
+    /// is normal after a change of the peers.
+    ListOverridden,
+    /// The cluster has removed this node, which now leaves.
+    Removed,
     /// Any other step of the ring, of votequorum or of the resource manager.
     Progress,
 }
@@ -150,6 +199,9 @@ impl fmt::Display for Event {
         match self {
             Self::Ring(ring) => ring.fmt(f),
             Self::Members(members) => members.fmt(f),
+            Self::Peers(list) => list.fmt(f),
+            Self::PeersChanged(Ok(())) => f.write_str("the peers are changed"),
+            Self::PeersChanged(Err(why)) => write!(f, "the change of the peers has failed: {why}"),
             #[cfg(feature = "resources")]
             Self::Placement(placement) => placement.fmt(f),
             Self::Group(crate::group::Event::Message { from, payload }) => {

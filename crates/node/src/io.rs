@@ -10,6 +10,7 @@ use ringwright_totem::{Instant, NodeId};
 
 use crate::event::Event;
 use crate::knet::PacketType;
+use crate::peer_list::{PeerChange, PeerChangeError};
 use crate::stack::Effect;
 
 /// Something that has happened, or that the program wants.
@@ -18,8 +19,8 @@ use crate::stack::Effect;
 pub enum Input<'a> {
     /// A datagram has arrived on the node's UDP socket. It may have up to 65,536 bytes. A foreign, damaged or repeated datagram is dropped.
     Datagram {
-        /// The number of the redundant link whose socket has received the datagram. A
-        /// [`Config`](crate::Config) has only link 0.
+        /// 0, or 1 if the socket of the [second link](crate::Config::second_link) has received the
+        /// datagram.
         link: u8,
         /// The sender's address.
         from: SocketAddr,
@@ -43,6 +44,38 @@ pub enum Input<'a> {
     Multicast(&'a [u8]),
     /// With `true`, moves all resources away from this node, which goes on voting. Standby lasts until `false`, or until the node restarts.
     Standby(bool),
+    /// Adds a resource to this node's declaration, with constraints that name it.
+    #[cfg(feature = "resources")]
+    Declare(crate::Resource, Vec<crate::Constraint>),
+    /// Takes the resource with this name out of this node's declaration, with all constraints that
+    /// name it. If it runs here, it is stopped, and moves to a node that still declares it.
+    #[cfg(feature = "resources")]
+    Withdraw(&'a str),
+    /// Sets a present node's score for a resource, until that node leaves or restarts. The score
+    /// is added to those of the constraints. It only ranks the nodes: a resource whose scores are
+    /// all negative still runs, and only `-Score::INFINITY` bans it from a node.
+    #[cfg(feature = "resources")]
+    Score {
+        /// The resource's name.
+        resource: &'a str,
+        /// This node, or another member.
+        node: NodeId,
+        /// The score. 0 takes an earlier score back.
+        score: crate::Score,
+    },
+    /// Forgets the failures of the resource with this name on all present nodes, so that the
+    /// resource may return to them at once. This needs quorum.
+    #[cfg(feature = "resources")]
+    Cleanup(&'a str),
+    /// Changes the cluster's nodes, or its rule for quorum. Unless the input is refused,
+    /// [`Event::PeersChanged`] answers it within a minute.
+    ChangePeers(PeerChange),
+    /// Gives an operator's word that the machine of this absent node is off. The members then wait
+    /// neither for its fencing nor for its leases. One node of a pair has quorum alone from now on,
+    /// until it meets its peer or restarts.
+    ///
+    /// **If the machine runs, or boots while it can't reach this node, resources may run twice.**
+    ConfirmOff(NodeId),
     /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease. Keep running the loop until
     /// [`Output::Left`], which may wait for [`Input::Stored`] and [`Input::Done`].
     Shutdown,
@@ -57,7 +90,8 @@ pub enum Output {
     /// [`Node::new`](crate::Node::new) at the next start.
     ///
     /// There is only one such request at a time. Write on another thread, and retry after an error. The node holds back whatever must wait
-    /// for the write. It stores at its start, and about once for each change of the members.
+    /// for the write. It stores at its start, about once for each change of the members, and for each
+    /// step of a change of the peers.
     Store(Vec<u8>),
     /// Begin a task, and pass [`Input::Done`] when it has ended. Work that takes more than a few milliseconds belongs on another thread.
     ///
@@ -90,7 +124,7 @@ pub enum Output {
     Drain,
     /// News for the program, which needs no answer.
     Event(Event),
-    /// The node has left the ring, after [`Input::Shutdown`] or on an order from a corosync node. All leases have ended. This is the last
+    /// The node has left the ring, after [`Input::Shutdown`], its removal, or an order from a corosync node. All leases have ended. This is the last
     /// output.
     Left,
     /// An output for ringwright's own daemon and simulators. A node from
@@ -105,8 +139,8 @@ pub struct Transmit {
     pub to: SocketAddr,
     /// The datagram. With a [`Config`](crate::Config), it fits into an IP packet of 1,280 bytes.
     pub bytes: Bytes,
-    /// The number of the redundant link whose socket has to send the datagram. A
-    /// [`Config`](crate::Config) has only link 0.
+    /// 0, or 1 if the socket of the [second link](crate::Config::second_link) has to send the
+    /// datagram.
     pub link: u8,
     /// The type of knet's packet, by which the daemon counts failed sends.
     pub(crate) kind: PacketType,
@@ -167,16 +201,33 @@ pub enum InputError {
     /// [`Input::Multicast`] needs [`Config::group`](crate::Config::group).
     #[error("the node has no process group")]
     NoGroup,
-    /// [`Input::Standby`] needs a node with resources.
+    /// The node can't run resources: it was built without that feature, or has joined a ring of
+    /// corosync without any.
     #[error("the node has no resources")]
     NoResources,
+    /// A resource, a constraint or a score is invalid or unknown. The text names it, and says why.
+    #[error("{0}")]
+    Invalid(String),
+    /// This node isn't among the peers, or for a score, among the present members.
+    #[error("there is no node {0} here")]
+    UnknownNode(NodeId),
+    /// This node can't be off, because it is present.
+    #[error("node {0} is present")]
+    IsPresent(NodeId),
+    /// The input needs quorum.
+    #[error("this node's partition has no quorum")]
+    NoQuorum,
+    /// The change of the peers is refused.
+    #[error(transparent)]
+    PeerChange(#[from] PeerChangeError),
     /// The message has this many bytes, which is more than 1 MiB.
     #[error("the message has {0} bytes, and at most 1 MiB is possible")]
     TooLong(usize),
-    /// Too many messages wait to be sent, or the node waits for [`Input::Stored`]. Try again after the next event of the group.
+    /// Too many messages or orders wait to be sent, or the node waits for [`Input::Stored`]. Try again after the next event of the group.
     #[error("the node can't take a message now")]
     Busy,
-    /// The node is leaving, and sends no more messages. Once it has left, it refuses standby too.
+    /// The node is leaving, and sends no more messages. Once it has left, it refuses all other
+    /// requests too.
     #[error("the node is leaving")]
     Leaving,
     /// The time is earlier than the time of the last input.
@@ -185,4 +236,35 @@ pub enum InputError {
     /// The time is above 500 years, which no real clock shows.
     #[error("the time is above 500 years")]
     TimeTooLarge,
+}
+
+/// Why a node can't start. Leave the stored state as it is.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// A setting, a resource or a constraint is invalid. The text names it, and says why.
+    #[error("{0}")]
+    Invalid(String),
+    /// The stored state is damaged.
+    #[error(
+        "the stored state is damaged: move it away, and start without it while the other nodes run"
+    )]
+    Damaged,
+    /// The stored state is intact, but has this version of the format, which another release has written.
+    #[error(
+        "the stored state has format {0}, which this release can't read: run the release that wrote it"
+    )]
+    OtherFormat(u32),
+    /// The stored state belongs to the node with this id.
+    #[error("the stored state belongs to node {0}")]
+    OtherNode(NodeId),
+    /// The cluster has [removed](crate::PeerChange::remove) this node.
+    #[error("this node was removed from its cluster: to add it again, move its stored state away")]
+    Removed,
+}
+
+impl StartError {
+    pub(crate) fn invalid(why: impl core::fmt::Display) -> Self {
+        Self::Invalid(alloc::format!("{why}"))
+    }
 }

@@ -39,6 +39,8 @@ mod io;
 mod knet;
 mod links;
 mod node;
+mod peer_list;
+mod peers;
 mod quorum;
 #[cfg(feature = "resources")]
 mod resources;
@@ -48,12 +50,13 @@ mod stored;
 #[doc(hidden)]
 pub mod unstable;
 
-pub use config::{Config, StartError};
-#[cfg(feature = "resources")]
-pub use event::Placement;
+pub use config::Config;
 pub use event::{Diagnostic, DiagnosticKind, Event, LeaveReason, Members, Ring};
-pub use io::{Input, InputError, Outcome, Output, Task, TaskId, Transmit};
+#[cfg(feature = "resources")]
+pub use event::{Failure, Placement};
+pub use io::{Input, InputError, Outcome, Output, StartError, Task, TaskId, Transmit};
 pub use node::Node;
+pub use peer_list::{Peer, PeerChange, PeerChangeError, PeerList};
 pub use quorum::Quorum;
 #[cfg(feature = "resources")]
 pub use resources::{Constraint, Explanation, Resource, Score};

@@ -50,6 +50,8 @@ pub struct Links {
     offset: Duration,
     /// The messages and hints that wait for the ring, oldest first.
     arrivals: VecDeque<RingInput>,
+    /// The datagrams about the list of nodes that wait for the node, each with its sender.
+    pub(crate) peer_lists: VecDeque<(NodeId, Bytes)>,
     /// [`LinkSettings::credentials`], as last configured.
     credentials: Option<Credentials>,
     /// [`LinkSettings::next`], as last configured.
@@ -86,6 +88,7 @@ impl Links {
             knet: Knet::new(now + offset, config, slots)?,
             offset,
             arrivals: VecDeque::new(),
+            peer_lists: VecDeque::new(),
             credentials,
             next,
             is_rekeying: false,
@@ -208,6 +211,11 @@ impl Links {
             self.feed(now, knet::Input::Send { to, message });
         } else if Topic::Pong.content(&message).is_some() {
             self.hint(LinkHint::HostUp(from));
+        } else if let Some(content) = Topic::Peers.content(&message) {
+            if self.peer_lists.len() < ARRIVALS_MAX {
+                let content = message.slice_ref(content);
+                self.peer_lists.push_back((from, content));
+            }
         } else if let Some(content) = Topic::Addresses.content(&message) {
             let contact = Contact::Addresses(message.slice_ref(content));
             outputs.push_back(Output::Unstable(Effect::Contact(contact)));

@@ -3,7 +3,8 @@
 //! Numbers are little-endian. All formats keep the first two fields.
 //!
 //! ```text
-//! 0  XXH3 of the rest (8)   8  format (4)   12  node id (4)   16  ring sequence (8)   24  the resource configuration, as text
+//! 0  XXH3 of the rest (8)   8  format (4)   12  node id (4)   16  ring sequence (8)
+//! 24  the list of nodes, as text
 //! ```
 
 use alloc::string::String;
@@ -11,13 +12,15 @@ use alloc::vec::Vec;
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::config::StartError;
+use crate::io::StartError;
 use crate::stack::Request;
 
 /// The version of the format.
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
+/// This format had a configuration of resources instead of the list, which is no longer needed.
+const FIRST_FORMAT: u32 = 1;
 
-/// Turns what the ring and the resource manager want stored into one write at a time.
+/// Turns what the ring and the agreement on the peers want stored into one write at a time.
 #[derive(Debug)]
 pub(crate) struct Storage {
     /// The newest state to store.
@@ -35,8 +38,8 @@ pub(crate) struct Write {
     pub(crate) blocks_ring: bool,
     /// The answer for the ring, if the write preallocates ring sequence numbers.
     pub(crate) for_ring: Option<Request>,
-    /// The answer for the resource manager, if the write has a new configuration.
-    pub(crate) for_manager: Option<Request>,
+    /// True if the write has a new list of nodes.
+    pub(crate) has_peers: bool,
 }
 
 impl Storage {
@@ -79,8 +82,8 @@ impl Storage {
 pub(crate) struct StoredState {
     /// No ring of this node has had a higher sequence number.
     pub(crate) ring_seq: u64,
-    /// The encoded configuration of the resource manager; empty if there is none.
-    pub(crate) resources: String,
+    /// The encoded list of nodes; empty until the node has met a majority.
+    pub(crate) peers: String,
 }
 
 impl StoredState {
@@ -89,7 +92,7 @@ impl StoredState {
             &FORMAT.to_le_bytes(),
             &me.to_le_bytes(),
             &self.ring_seq.to_le_bytes()[..],
-            self.resources.as_bytes(),
+            self.peers.as_bytes(),
         ]
         .concat();
         [&xxh3_64(&body).to_le_bytes()[..], &body].concat()
@@ -100,17 +103,17 @@ impl StoredState {
             return Err(StartError::Damaged);
         }
         let format = u32::from_le_bytes(take(&mut bytes)?);
-        if format != FORMAT {
+        if ![FIRST_FORMAT, FORMAT].contains(&format) {
             return Err(StartError::OtherFormat(format));
         }
         let node = u32::from_le_bytes(take(&mut bytes)?);
         if node != me {
             return Err(StartError::OtherNode(node.into()));
         }
-        Ok(Self {
-            ring_seq: u64::from_le_bytes(take(&mut bytes)?),
-            resources: String::from_utf8(bytes.into()).map_err(|_| StartError::Damaged)?,
-        })
+        let ring_seq = u64::from_le_bytes(take(&mut bytes)?);
+        let text = if format == FORMAT { bytes } else { &[] };
+        let peers = String::from_utf8(text.into()).map_err(|_| StartError::Damaged)?;
+        Ok(Self { ring_seq, peers })
     }
 }
 
@@ -129,10 +132,10 @@ mod tests {
     fn damage_another_format_and_another_node_are_told_apart() {
         let state = StoredState {
             ring_seq: 260,
-            resources: "x".into(),
+            peers: "x".into(),
         };
         let bytes = state.encode(2);
-        assert_eq!(bytes[8..], *b"\x01\0\0\0\x02\0\0\0\x04\x01\0\0\0\0\0\0x");
+        assert_eq!(bytes[8..], *b"\x02\0\0\0\x02\0\0\0\x04\x01\0\0\0\0\0\0x");
         assert_eq!(StoredState::decode(2, &bytes), Ok(state));
         assert_eq!(
             StoredState::decode(3, &bytes),
@@ -147,10 +150,11 @@ mod tests {
                 Err(StartError::Damaged)
             );
         }
-        let later = [&xxh3_64(&[2, 0, 0, 0]).to_le_bytes()[..], &[2, 0, 0, 0]].concat();
-        assert_eq!(
-            StoredState::decode(2, &later),
-            Err(StartError::OtherFormat(2))
-        );
+        let decode = |body: &[u8]| {
+            StoredState::decode(2, &[&xxh3_64(body).to_le_bytes()[..], body].concat())
+        };
+        assert_eq!(decode(&[3, 0, 0, 0]), Err(StartError::OtherFormat(3)));
+        let first = decode(b"\x01\0\0\0\x02\0\0\0\x04\x01\0\0\0\0\0\0<cib/>").unwrap();
+        assert_eq!((first.ring_seq, &*first.peers), (260, ""));
     }
 }

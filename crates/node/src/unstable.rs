@@ -10,6 +10,7 @@ pub use crate::group_conversion::{events as group_events, process as group_proce
 use crate::io::Output;
 pub use crate::links::{LinkSettings, Links};
 pub use crate::node::{Setup, notable_diagnostic};
+pub use crate::peers::{Agreement, AgreementSettings};
 #[cfg(feature = "resources")]
 pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
 pub use crate::secret::Secret;
@@ -23,11 +24,6 @@ pub mod coordination {
 /// kronosnet's protocol.
 pub mod knet {
     pub use crate::knet::*;
-}
-
-/// The conversion of a [`Quorum`](crate::Quorum) to votequorum's options.
-pub mod quorum {
-    pub use crate::quorum::{Rule, resolve};
 }
 
 /// Returns the type of knet's packet in a datagram.

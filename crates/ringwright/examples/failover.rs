@@ -1,4 +1,5 @@
 //! `failover ID KEY_FILE DIRECTORY FLOATING_ADDRESS PEER PEER [PEER...]`, as root on each host.
+//! A peer that is written as `witness=HOST:PORT` only votes.
 
 use ringwright::resource::{Agent, Constraint, Resource, ResourceGuard, Result, Score};
 use ringwright::{Node, Quorum};
@@ -34,8 +35,15 @@ async fn main() -> Result {
     let [me, key, directory, address, peers @ ..] = &words[..] else {
         return Err("usage: failover ID KEY_FILE DIRECTORY FLOATING_ADDRESS PEER...".into());
     };
-    let node = Node::builder(me.parse::<u32>()?)
-        .peers((1..).zip(peers))
+    let addresses = peers.iter().map(|peer| peer.trim_start_matches("witness="));
+    let mut builder = Node::builder(me.parse::<u32>()?).peers((1..).zip(addresses));
+    if let Some((id, _)) = (1..)
+        .zip(peers)
+        .find(|(_, peer)| peer.starts_with("witness="))
+    {
+        builder = builder.witness(id);
+    }
+    let node = builder
         .key(ringwright::key_file(key)?)
         .store(directory)
         // Node 2 is active. Of two nodes, only the tie breaker can go on alone, so it is the standby.

@@ -3,6 +3,7 @@
 //! [`Builder::start`] checks the settings, opens the node's directory and socket, and starts the
 //! event loop on a new thread.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -13,14 +14,14 @@ use std::time::Duration;
 use ringwright_map::VecMap;
 use ringwright_node::Quorum;
 use ringwright_node::unstable::knet::{Credentials, NODES_MAX};
-use ringwright_node::unstable::{Secret, quorum};
+use ringwright_node::unstable::{Agreement, AgreementSettings, Secret};
 use ringwright_runtime::{
     BoxFuture, FileStore, KnetTransport, Launch, LinkSockets, MemoryStore, Network, NodeThread,
-    StartError, Store, files, host, observer,
+    StartError, Store, files, host, observer, peer_file,
 };
+use ringwright_totem::NodeId;
 use ringwright_totem::ring::FailureDetection;
-use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{Config, NodeId};
+use ringwright_totem::ring::timing::TimingKeys;
 use tokio::sync::{Mutex, OwnedMutexGuard, mpsc, watch};
 use tokio::time::{sleep, timeout};
 use tracing::{Instrument, info_span};
@@ -64,6 +65,10 @@ pub(crate) struct Settings {
     pub(crate) me: u32,
     /// See [`Builder::peers`].
     peers: Vec<(u32, Address)>,
+    /// See [`Builder::witness`].
+    pub(crate) witnesses: BTreeSet<u32>,
+    /// See [`Builder::second_link`].
+    second_addresses: BTreeMap<u32, SocketAddr>,
     /// See [`Builder::listen`].
     listen: Option<Address>,
     /// See [`Builder::socket`]. A running node holds the lock, so that no clone of the builder starts a second node on that socket.
@@ -93,9 +98,9 @@ pub(crate) struct Starting {
     pub(crate) places: VecMap<u32, ParsedAddress>,
     /// The node's thread.
     thread: NodeThread,
-    /// The checked resources, whose agents wait for tasks; `None` for a node without resources.
+    /// The program's runtime, on which the agents run.
     #[cfg(feature = "resources")]
-    resources: Option<crate::resource::Prepared>,
+    program_runtime: tokio::runtime::Handle,
     /// The socket that the program has given.
     socket: Option<OwnedMutexGuard<UdpSocket>>,
     /// The addresses on which the node may listen, in order of preference.
@@ -124,10 +129,9 @@ pub enum BuildError {
     /// The directory for state that survives a restart can't be used.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
-    /// The voters have permanently excluded the disk with this directory in an earlier run: it is
-    /// [retired](crate::Ended::Retired) or [shut out](crate::Ended::ShutOut).
+    /// The cluster has [removed](crate::Ended::Removed) the node with this directory in an earlier
+    /// run. With replication, the voters may also have excluded its disk for good.
     #[error("the node in {shown} can't start: {1}", shown = .0.display())]
-    #[cfg(feature = "replication")]
     Ended(PathBuf, crate::Ended),
     /// The node's thread can't be started.
     #[error("the node's thread can't be started: {0}")]
@@ -191,8 +195,8 @@ impl Node {
 impl<K> Builder<K> {
     /// Sets the id (1 to 65535) and the [address](Address) of every node, including this node.
     ///
-    /// The list is fixed, like corosync's nodelist: no other node can join. To add or remove a
-    /// node, restart the nodes one after another with a list that differs in that one node. A name
+    /// The list only counts until the node has met a majority. From then on the cluster's stored
+    /// list is in force, which [`Node::change_peers`] changes, and no other node can join. A name
     /// is resolved again whenever its node doesn't answer.
     ///
     /// `Builder::replication` describes what the list means with replication.
@@ -208,10 +212,35 @@ impl<K> Builder<K> {
     }
 
     /// Sets the rule for quorum, which resources and [`Members::is_quorate`](crate::Members::is_quorate) follow. Default: a majority, but
-    /// two nodes with resources have to choose. Stop all nodes to change the rule or its tie
-    /// breaker.
+    /// two nodes with resources have to choose. Like the peers, the rule only counts until the
+    /// node has met a majority.
     pub fn quorum(mut self, quorum: Quorum) -> Self {
         self.settings.quorum = Some(quorum);
+        self
+    }
+
+    /// Makes one of the peers a *witness*, which votes and stores the list of nodes, but runs no
+    /// resource, needs no privileges, and is never fenced. With a witness, a pair survives the loss
+    /// of any one machine. [`Members::has_failover`](crate::Members::has_failover) turns false while
+    /// the witness is away.
+    ///
+    /// The witness ignores the resources of its own builder, so it can run the same program. It can
+    /// also be the command `ringwright-witness` of this crate. A cluster with replication can't have
+    /// a witness.
+    pub fn witness(mut self, node: impl Into<NodeId>) -> Self {
+        self.settings.witnesses.insert(node.into().0);
+        self
+    }
+
+    /// Gives nodes a second address each, on another network. Two nodes that both have one use that
+    /// network while the first doesn't work between them. A simulated host has only one network,
+    /// and ignores this setting. Source: kronosnet's redundant links, in passive mode.
+    pub fn second_link(
+        mut self,
+        nodes: impl IntoIterator<Item = (impl Into<NodeId>, SocketAddr)>,
+    ) -> Self {
+        let nodes = nodes.into_iter();
+        self.settings.second_addresses = nodes.map(|(id, at)| (id.into().0, at)).collect();
         self
     }
 
@@ -273,8 +302,8 @@ impl<K> Builder<K> {
     }
 
     /// Sets the directory for state that survives a restart: the ring's sequence number, from which
-    /// fencing tokens are made, and the configuration of resources. With replication, it also has
-    /// the list of peers, the leaderships and the replicas. No other node may use the same
+    /// fencing tokens are made, and the list of nodes. With replication, it also has
+    /// the leaderships and the replicas. No other node may use the same
     /// directory.
     ///
     /// By default, all state is kept in memory. With replication, a node that restarts then counts
@@ -329,7 +358,7 @@ impl Builder {
 impl Starting {
     /// Starts a node without replication.
     async fn launch_alone(mut self) -> Result<Node, BuildError> {
-        let mut directory = self.directory(true).await?;
+        let mut directory = self.directory().await?;
         let lock = match self.settings.directory.clone() {
             Some(path) => {
                 let lock = lock(path.clone()).await?;
@@ -338,7 +367,7 @@ impl Starting {
             }
             None => None,
         };
-        let (node, handles) = self.launch(&mut directory, lock).await?;
+        let (node, handles) = self.launch(&mut directory, lock, false).await?;
         host::spawn(directory.run(node.runtime.clone(), handles));
         Ok(node)
     }
@@ -362,98 +391,152 @@ impl Starting {
         }
     }
 
-    /// Makes the remaining checks, and returns the directory of the peers. Unless
-    /// `needs_votequorum` is true, only a node with a rule for quorum or with resources runs
-    /// votequorum.
-    pub(crate) async fn directory(
-        &mut self,
-        needs_votequorum: bool,
-    ) -> Result<PeerDirectory, BuildError> {
+    /// Makes the remaining checks, and returns the directory of the peers.
+    pub(crate) async fn directory(&mut self) -> Result<PeerDirectory, BuildError> {
         let settings = &mut self.settings;
         self.socket = settings.claim_socket().await.map_err(BuildError::Invalid)?;
         let credentials = settings.credentials()?;
-        let ids: Vec<_> = settings.peers.iter().map(|(id, _)| *id).collect();
-        let (options, _) = quorum::resolve(settings.quorum, &ids).map_err(BuildError::Invalid)?;
-        let has_votequorum = needs_votequorum || settings.quorum.is_some();
-        #[cfg(feature = "resources")]
-        let has_votequorum = has_votequorum || self.resources.is_some();
-        Timing::resolve(&settings.timing, ids.len())
-            .map_err(|why| BuildError::Invalid(why.to_string()))?;
+        let checked = settings.agreement(&self.places).check();
+        checked.map_err(BuildError::Invalid)?;
+        if host::simulated().is_some() {
+            settings.second_addresses.clear();
+        }
         self.listens = settings
             .listen_addresses(&self.places[&settings.me])
             .await?;
-        let (places, timing) = (self.places.clone(), settings.timing.clone());
         Ok(PeerDirectory::new(
             settings.me,
-            places,
+            self.places.clone(),
             credentials,
-            timing,
-            has_votequorum.then_some(options),
+            settings.timing.clone(),
+            &settings.second_addresses,
         ))
+    }
+
+    /// Reads the stored list of nodes, if there is one. The directory has to be locked.
+    async fn open_agreement(&self) -> Result<Agreement, BuildError> {
+        use ringwright_node::StartError as Refusal;
+
+        let directory = self.settings.directory.clone();
+        let path = directory.as_deref().map(peer_file).unwrap_or_default();
+        let mut stored = None;
+        if directory.is_some() {
+            let file = path.clone();
+            let read = host::on_disk(move || files::read(&file)).await.flatten();
+            stored = read.map_err(|error| BuildError::Store(path.clone(), error))?;
+        }
+        let opened = Agreement::new(self.settings.agreement(&self.places), stored.as_deref());
+        let directory = directory.unwrap_or_default();
+        opened.map_err(|why| match why {
+            Refusal::Invalid(why) => BuildError::Invalid(why),
+            Refusal::OtherNode(node) => BuildError::OtherNode(directory, node),
+            Refusal::Removed => BuildError::Ended(directory, crate::Ended::Removed),
+            other => BuildError::Store(path, io::Error::new(io::ErrorKind::InvalidData, other)),
+        })
     }
 
     /// Opens the socket and the store, and starts the event loop. The store keeps `lock`. The
     /// receiver closes when the program has dropped its last handle.
+    ///
+    /// A node that `is_replicated` only runs votequorum if it has a rule for quorum, or resources.
     pub(crate) async fn launch(
         mut self,
         directory: &mut PeerDirectory,
         lock: Option<files::Lock>,
+        is_replicated: bool,
     ) -> Result<(Node, mpsc::Receiver<Infallible>), BuildError> {
+        let has_votequorum = !is_replicated || self.settings.quorum.is_some();
+        #[cfg(feature = "resources")]
+        let has_votequorum = has_votequorum || !self.settings.resources.is_empty();
+        let mut parts = Parts::default();
+        if has_votequorum {
+            let agreement = self.open_agreement().await?;
+            directory.set_list(&agreement.peer_list(), &BTreeSet::new());
+            #[cfg(feature = "resources")]
+            {
+                let (settings, runtime) = (&self.settings, &self.program_runtime);
+                let prepared = settings
+                    .resources
+                    .prepare(&settings.name, &agreement, runtime);
+                parts.resources = Some(prepared.await.map_err(BuildError::Invalid)?);
+            }
+            parts.agreement = Some(agreement);
+        }
         let (knet, mut sockets) = bind(directory, &self.listens, self.socket.as_deref()).await?;
         sockets.given_socket = self.socket.take();
         let me = self.settings.me;
         if self.settings.listen.is_none() {
             directory.follow_own_name(self.places[&me].clone());
         }
-        let (config, path) = (directory.config(), self.settings.directory.clone());
+        let (thread, path) = (self.thread, self.settings.directory);
         let node = if let Some(path) = path.clone() {
             let opened = path.clone();
             let store = host::on_disk(move || FileStore::open(opened, NodeId(me)))
                 .await
                 .flatten();
             let store = store.map_err(|error| BuildError::Store(path, error))?;
-            self.start_loop(config, knet, sockets, store.with_lock(lock))
+            parts.start(thread, directory, (knet, sockets), store.with_lock(lock))
         } else {
-            self.start_loop(config, knet, sockets, MemoryStore::default())
+            parts.start(thread, directory, (knet, sockets), MemoryStore::default())
         };
         let mut node =
             node.map_err(|error| BuildError::of_start(error, path.unwrap_or_default()))?;
         let (sender, handles) = mpsc::channel(1);
-        node.directory = Some(sender);
+        (node.directory, node.is_replicated) = (Some(sender), is_replicated);
         Ok((node, handles))
     }
+}
 
-    fn start_loop(
+/// The parts that only a node with votequorum has.
+#[derive(Default)]
+struct Parts {
+    agreement: Option<Agreement>,
+    /// The checked resources, whose agents wait for tasks.
+    #[cfg(feature = "resources")]
+    resources: Option<crate::resource::Prepared>,
+}
+
+impl Parts {
+    /// Starts the event loop.
+    #[cfg_attr(
+        not(feature = "resources"),
+        expect(unused_mut, reason = "resources read the store")
+    )]
+    fn start(
         self,
-        config: Config,
-        knet: KnetTransport,
-        sockets: LinkSockets,
-        store: impl Store,
+        thread: NodeThread,
+        directory: &mut PeerDirectory,
+        (knet, sockets): (KnetTransport, LinkSockets),
+        mut store: impl Store,
     ) -> Result<Node, StartError> {
+        let config = self.agreement.as_ref().map(Agreement::ring_config);
+        let config = config.unwrap_or_else(|| directory.config());
+        #[cfg(feature = "resources")]
+        if self.resources.is_some() {
+            crate::resource::check_ring_sequence(config.me(), &mut store)?;
+        }
+        let launch = Launch::new(config, host::unique(), store)?.with_agreement(self.agreement);
         let start = |launch: Launch| {
             // The address isn't monitored: if the socket fails, binding is retried until it
             // succeeds.
             let (network, address) = (<Network>::Knet(Box::new(knet)), watch::channel(true).1);
-            launch
-                .on(self.thread)
-                .with_sockets(sockets)
-                .start(network, address)
-                .map(Node::new)
+            let launch = launch.on(thread).with_sockets(sockets);
+            launch.start(network, address).map(Node::new)
         };
         #[cfg(feature = "resources")]
-        if let Some(resources) = self.resources {
-            let (launch, standby) = resources.launch(config, store)?;
-            return Ok(Node {
-                standby: Some(standby),
-                ..start(launch)?
-            });
-        }
-        start(Launch::new(config, host::unique(), store)?)
+        let node = match self.resources {
+            Some(resources) => resources.start(launch, start, &mut directory.companions)?,
+            None => start(launch)?,
+        };
+        #[cfg(not(feature = "resources"))]
+        let node = start(launch)?;
+        directory.watch_list(&node.runtime);
+        Ok(node)
     }
 }
 
 impl Settings {
-    /// Checks the peers and the resources on the program's runtime, and runs `launch` on the node's
+    /// Checks the peers on the program's runtime, and runs `launch` on the node's
     /// thread, so that the sockets and the task of the peer directory belong to that thread.
     pub(crate) fn start<T: Send + 'static>(
         self,
@@ -467,11 +550,7 @@ impl Settings {
             let runtime = thread.runtime();
             let launch = launch(Starting {
                 #[cfg(feature = "resources")]
-                resources: self
-                    .resources
-                    .prepare(&self.name, self.me, &places, self.quorum)
-                    .await
-                    .map_err(BuildError::Invalid)?,
+                program_runtime: tokio::runtime::Handle::current(),
                 settings: self,
                 places,
                 thread,
@@ -486,6 +565,21 @@ impl Settings {
             task.await.expect("the node's thread has panicked")
         };
         Box::pin(start.instrument(span))
+    }
+
+    /// Returns what these settings say about the list of nodes, which are at `places`.
+    fn agreement(&self, places: &VecMap<u32, ParsedAddress>) -> AgreementSettings {
+        let addresses = places.iter().map(|(id, place)| (*id, place.to_string()));
+        AgreementSettings {
+            me: self.me,
+            addresses: addresses.collect(),
+            second_addresses: self.second_addresses.clone(),
+            witnesses: self.witnesses.clone(),
+            quorum: self.quorum,
+            timing: self.timing.clone(),
+            is_durable: self.directory.is_some(),
+            resolves_names: true,
+        }
     }
 
     /// Checks the socket that the program has given, if any, locks it, and makes its address the address to listen on.

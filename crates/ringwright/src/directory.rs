@@ -5,7 +5,7 @@
 //! address from which it last pinged this node. A node that answers but isn't in the ring is told
 //! where the other nodes are, because it can't join before it reaches all of them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
@@ -13,17 +13,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_map::VecMap;
+use ringwright_node::PeerList;
 use ringwright_node::unstable::knet::{self, Credentials, LinkStatus, NODES_MAX};
 use ringwright_node::unstable::{Contact, LinkSettings, Topic};
-use ringwright_runtime::{KnetTransport, LinkSockets, NodeHandle};
+use ringwright_runtime::{KnetTransport, LinkSockets, NodeHandle, watch};
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
-use ringwright_totem::{Config, NodeId, quorum};
+use ringwright_totem::{Config, NodeId};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
-use crate::address::ParsedAddress;
+use crate::address::{Address, ParsedAddress};
 
 /// How often the nodes that don't answer are looked for. Each address is tried for twice this time.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -35,12 +36,14 @@ const CONTACTS_MAX: usize = 128;
 /// What is known about the address of another node.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    /// The node's address in this node's settings.
+    /// The node's address in this node's settings, or from the change that has added the node.
     pub(crate) given: Option<ParsedAddress>,
     /// The node's address in the cluster's agreed list.
     pub(crate) agreed: Option<ParsedAddress>,
     /// The socket address that the link to the node uses.
     pub(crate) address: Option<SocketAddr>,
+    /// The node's address on the second link.
+    second_address: Option<SocketAddr>,
     /// Until when that socket address is kept even if the node doesn't answer.
     stays_until: Option<Instant>,
     /// When the node last answered or sent a ping.
@@ -59,6 +62,7 @@ impl Entry {
             given,
             agreed: None,
             address: None,
+            second_address: None,
             stays_until: None,
             last_heard: Instant::now(),
             pongs: 0,
@@ -102,10 +106,16 @@ pub(crate) struct PeerDirectory {
     pub(crate) identity: Option<knet::Identity>,
     /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
     pub(crate) timing: TimingKeys,
-    /// votequorum's options; `None` if the voters of a replicated cluster decide on quorum. With
-    /// options, only the nodes in this node's settings are admitted, because votequorum would count
-    /// the vote of any member.
-    votequorum: Option<quorum::Options>,
+    /// The nodes that votequorum counts. Only they are admitted. `None` if the voters of a
+    /// replicated cluster decide on quorum.
+    listed: Option<BTreeSet<u32>>,
+    /// Shows the changes of that list, once the node runs.
+    list_changes: Option<watch::Receiver<Option<PeerList>>>,
+    /// This node's address on the second link.
+    second_address: Option<SocketAddr>,
+    /// Tasks that have to end with the directory, as their handles would keep the node running.
+    #[cfg(feature = "resources")]
+    pub(crate) companions: JoinSet<()>,
     /// When the silent nodes are looked for next.
     due: Instant,
     /// The address of the socket, once it is bound.
@@ -136,6 +146,8 @@ pub(crate) enum News {
     OwnName(Vec<SocketAddr>),
     /// A packet has arrived that says where a peer is.
     Contact(Contact),
+    /// The list of nodes has changed.
+    List(PeerList),
 }
 
 impl PeerDirectory {
@@ -144,20 +156,29 @@ impl PeerDirectory {
         places: VecMap<u32, ParsedAddress>,
         credentials: Credentials,
         timing: TimingKeys,
-        votequorum: Option<quorum::Options>,
+        second_addresses: &BTreeMap<u32, SocketAddr>,
     ) -> Self {
         let others = places.into_iter().filter(|(id, _)| *id != me);
+        let entry = |(id, place)| {
+            let entry = Entry {
+                second_address: second_addresses.get(&id).copied(),
+                ..Entry::new(Some(place))
+            };
+            (id, entry)
+        };
         let (callers, calls) = mpsc::channel(CONTACTS_MAX);
         Self {
             me,
-            entries: others
-                .map(|(id, place)| (id, Entry::new(Some(place))))
-                .collect(),
+            entries: others.map(entry).collect(),
             credentials,
             next_credentials: None,
             identity: None,
             timing,
-            votequorum,
+            listed: None,
+            list_changes: None,
+            second_address: second_addresses.get(&me).copied(),
+            #[cfg(feature = "resources")]
+            companions: JoinSet::new(),
             due: Instant::now(),
             bound: None,
             own_name: None,
@@ -172,7 +193,7 @@ impl PeerDirectory {
 
     /// Returns the entry for a node, and creates it unless the list of nodes is fixed or full.
     pub(crate) fn entry(&mut self, id: u32) -> Option<&mut Entry> {
-        let may_grow = self.votequorum.is_none() && self.entries.len() + 1 < NODES_MAX;
+        let may_grow = self.listed.is_none() && self.entries.len() + 1 < NODES_MAX;
         if id != self.me && may_grow && !self.entries.contains_key(&id) {
             self.entries.insert(id, Entry::new(None));
             self.is_changed = true;
@@ -180,20 +201,40 @@ impl PeerDirectory {
         self.entries.get_mut(&id)
     }
 
+    /// Follows the node's list of nodes from now on, if it has one.
+    pub(crate) fn watch_list(&mut self, node: &NodeHandle) {
+        self.list_changes = Some(node.news().peers.clone());
+    }
+
+    /// Admits the listed nodes. A removed node keeps its link while it is among the `members`, so
+    /// that it can leave in good order.
+    pub(crate) fn set_list(&mut self, list: &PeerList, members: &BTreeSet<NodeId>) {
+        let is_kept = |id| list.peers.contains_key(&id) || members.contains(&id);
+        self.entries.retain(|id, _| is_kept(NodeId(*id)));
+        for (id, peer) in list.peers.iter().filter(|(id, _)| id.0 != self.me) {
+            let entry = self.entries.entry(id.0).or_insert_with(|| Entry::new(None));
+            let given = peer.address.as_ref();
+            let given = given.and_then(|text| Address::from(text).of_peer(id.0).ok());
+            if entry.given != given {
+                (entry.given, entry.address, entry.stays_until) = (given, None, None);
+            }
+            entry.second_address = peer.second_address.as_ref().and_then(|it| it.parse().ok());
+        }
+        self.listed = Some(list.peers.keys().map(|id| id.0).collect());
+        self.is_changed = true;
+    }
+
     pub(crate) fn timing(&self) -> Timing {
-        Timing::resolve(&self.timing, self.entries.len() + 1)
+        let count = self.listed.as_ref().map(BTreeSet::len);
+        Timing::resolve(&self.timing, count.unwrap_or(self.entries.len() + 1))
             .expect("the builder has checked the settings")
     }
 
-    /// Returns the ring's configuration, which lists every known node.
+    /// Returns the ring's configuration for a node without a list, which admits every known node.
     pub(crate) fn config(&self) -> Config {
         let ids: BTreeSet<u32> = self.entries.keys().copied().chain([self.me]).collect();
         let config = Config::new(self.me, ids).with_timing(self.timing());
-        if self.votequorum.is_some() {
-            config.with_quorum(self.votequorum.clone())
-        } else {
-            config.with_registry_quorum()
-        }
+        config.with_registry_quorum()
     }
 
     /// Builds the transport for the current addresses, identities and keys.
@@ -203,19 +244,25 @@ impl PeerDirectory {
         if let Some(identity) = &self.identity {
             links = links.with_identity(identity.clone());
         }
-        let paths = self
-            .entries
-            .iter()
-            .filter_map(|(id, it)| Some((NodeId(*id), it.address?)));
-        let links = paths.fold(links, |links, (id, address)| {
-            links.with_path(id, 0, address)
-        });
+        for (id, entry) in &self.entries {
+            let second = entry
+                .second_address
+                .filter(|_| self.second_address.is_some());
+            for (link, address) in [(0, entry.address), (1, second)] {
+                if let Some(address) = address {
+                    links = links.with_path(NodeId(*id), link, address);
+                }
+            }
+        }
         let links = LinkSettings {
             next: self.next_credentials.clone(),
             ..LinkSettings::new(links, Some(self.credentials.clone()))
         };
-        let knet = KnetTransport::new(links, [(0, listen)].into())
-            .expect("ids and their number are checked");
+        let own = [(0, listen)]
+            .into_iter()
+            .chain(self.second_address.map(|it| (1, it)));
+        let knet =
+            KnetTransport::new(links, own.collect()).expect("ids and their number are checked");
         knet.with_contacts(self.callers.clone())
     }
 
@@ -285,8 +332,10 @@ impl PeerDirectory {
         if let Some(listen) = self.bound
             && std::mem::take(&mut self.is_changed)
         {
-            let knet = Some(Box::new(self.transport(listen)));
-            if let Err(error) = node.reconfigure(self.config(), knet).await {
+            let knet = self.transport(listen);
+            if self.listed.is_some() {
+                node.reconfigure_links(knet).await;
+            } else if let Err(error) = node.reconfigure(self.config(), Some(Box::new(knet))).await {
                 warn!("the list of peers can't be applied: {error}");
             }
         }
@@ -312,6 +361,7 @@ impl PeerDirectory {
             () = sleep_until(self.due) => News::Due,
             Some(Ok((id, found))) = self.lookups.join_next() => News::Resolved(id, found),
             Some(Ok(found)) = self.own_lookup.join_next() => News::OwnName(found),
+            Some(list) = next_list(&mut self.list_changes) => News::List(list),
             Some(contact) = self.calls.recv() => News::Contact(contact),
         }
     }
@@ -321,6 +371,10 @@ impl PeerDirectory {
             News::Due => {
                 self.due = Instant::now() + PERIOD;
                 self.check_peers(node).await;
+            }
+            News::List(list) => {
+                self.set_list(&list, &node.news().members.borrow().present);
+                self.resolve_unplaced();
             }
             News::Resolved(id, found) => self.on_resolved(id, found),
             News::OwnName(found) => self.on_own_name_resolved(&found),
@@ -343,7 +397,9 @@ impl PeerDirectory {
 
     /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of the silent nodes again.
     async fn check_peers(&mut self, node: &NodeHandle) {
-        let links = node.links().await.unwrap_or_default();
+        let mut links = node.links().await.unwrap_or_default();
+        // The addresses of the second link are fixed.
+        links.retain(|status| status.link == 0);
         introduce(node, &links).await;
         self.own_name
             .take_if(|_| links.iter().any(|link| link.is_up));
@@ -361,8 +417,10 @@ impl PeerDirectory {
             }
         }
         let count = self.entries.len();
-        self.entries.retain(|_, it| {
-            !it.known_addresses().is_empty() || it.last_heard.elapsed() < UNLISTED_TIMEOUT
+        let members = node.news().members.borrow().present.clone();
+        self.entries.retain(|id, it| match &self.listed {
+            Some(listed) => listed.contains(id) || members.contains(&NodeId(*id)),
+            None => !it.known_addresses().is_empty() || it.last_heard.elapsed() < UNLISTED_TIMEOUT,
         });
         self.is_changed |= self.entries.len() < count;
         let silent = self.entries.iter().filter(|(_, it)| it.may_move());
@@ -371,8 +429,16 @@ impl PeerDirectory {
         }
     }
 
+    /// Starts to look for the nodes whose links have no address yet.
+    pub(crate) fn resolve_unplaced(&mut self) {
+        let unplaced = self.entries.iter().filter(|(_, it)| it.address.is_none());
+        for id in unplaced.map(|(id, _)| *id).collect::<Vec<_>>() {
+            self.resolve(id);
+        }
+    }
+
     /// Starts to resolve a node's names, unless that is already in progress.
-    pub(crate) fn resolve(&mut self, id: u32) {
+    fn resolve(&mut self, id: u32) {
         let Some(entry) = self.entries.get_mut(&id).filter(|it| !it.is_resolving) else {
             return;
         };
@@ -425,7 +491,7 @@ impl PeerDirectory {
     /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the hint only redirects the link to a node
     /// that doesn't answer, and only for a while.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
-        let Some(entry) = self.entry(id) else {
+        let Some(entry) = self.entry(id).filter(|it| it.second_address != Some(from)) else {
             return;
         };
         let is_unheard = entry.pongs == 0 && entry.last_heard.elapsed() > PERIOD;
@@ -438,6 +504,13 @@ impl PeerDirectory {
             self.is_changed = true;
         }
     }
+}
+
+/// Waits for the next list of nodes; `None` if there will be none. Cancel safe.
+async fn next_list(changes: &mut Option<watch::Receiver<Option<PeerList>>>) -> Option<PeerList> {
+    let changes = changes.as_mut()?;
+    changes.changed().await.ok()?;
+    changes.borrow_and_update().clone()
 }
 
 /// Sends the addresses of all reachable nodes to each node that answers but isn't in the ring.

@@ -1,4 +1,4 @@
-//! [`Ended`], the one error that almost every call can meet.
+//! [`Ended`], the one error that almost every call can meet, and [`CallError`], which wraps it.
 
 #[cfg(feature = "replication")]
 use ringwright_replica::{CommandExcerpt, Stop};
@@ -11,6 +11,9 @@ pub enum Ended {
     /// handles.
     #[error("the node left the cluster")]
     Left,
+    /// The cluster has [removed](crate::PeerChange::remove) this node.
+    #[error("this node was removed from its cluster: to add it again, move its directory away")]
+    Removed,
     /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
     #[error(
         "{}. Leave this machine off. If it is to take over again, stop its successor, move this directory away but keep it, and start it with an empty directory",
@@ -51,6 +54,7 @@ impl Ended {
     pub(crate) fn of_node(why: ringwright_runtime::Ended) -> Self {
         match why {
             ringwright_runtime::Ended::Left => Self::Left,
+            ringwright_runtime::Ended::Removed => Self::Removed,
             #[cfg(feature = "replication")]
             ringwright_runtime::Ended::Retired => Self::Retired,
             #[cfg(feature = "replication")]
@@ -82,4 +86,16 @@ impl Ended {
             Stop::Outdated(version) => Self::Outdated(version),
         }
     }
+}
+
+/// Why a call to a running node has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum CallError<R> {
+    /// The node has refused the call, for this reason.
+    #[error(transparent)]
+    Refused(R),
+    /// The node has ended.
+    #[error(transparent)]
+    Ended(#[from] Ended),
 }

@@ -61,13 +61,17 @@ impl Node {
 }
 
 impl Events {
+    /// Goes on with the event that follows this many events since the node's start.
+    pub(crate) fn skip_to(&mut self, count: u64) {
+        self.next = count;
+    }
+
     /// Waits for the next event. Cancel safe.
     ///
     /// # Errors
     /// If the reader is more than 256 events behind, or the node has ended.
     pub async fn recv(&mut self) -> Result<Event, EventsError> {
-        let has_next =
-            |history: &History| self.next < history.forgotten + history.events.len() as u64;
+        let has_next = |history: &History| self.next < history.count();
         let history = self
             .history
             .wait_for(has_next)

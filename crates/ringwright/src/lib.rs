@@ -3,14 +3,14 @@
 //!
 //! ```no_run
 //! use ringwright::resource::{Agent, Constraint, Resource, Score};
-//! use ringwright::{Event, Node, Quorum};
+//! use ringwright::{Event, Node};
 //!
 //! async fn run(worker: impl Agent) -> ringwright::resource::Result {
 //!     let node = Node::builder(1)
-//!         .peers([(1, "app-1:7400"), (2, "app-2:7400")])
+//!         .peers([(1, "app-1:7400"), (2, "app-2:7400"), (3, "small-box:7400")])
+//!         .witness(3) // only votes
 //!         .key(ringwright::key_file("/etc/app/key")?)
 //!         .store("/var/lib/app")
-//!         .quorum(Quorum::tie_breaker(1))
 //!         .resource(Resource::leased("worker"), worker) // runs on one node, and fails over
 //!         .constraint(Constraint::location("worker", 2, Score(100)))
 //!         .start()
@@ -32,6 +32,8 @@
 //! | who is present, and whether they have quorum | [`Node::watch_members`], [`Quorum`] |
 //! | each ring's id, and why a node has left | [`Node::events`] |
 //! | workers and addresses that fail over, also on two nodes | the module `resource` |
+//! | adding, removing and replacing nodes | [`Node::change_peers`] |
+//! | probes and Prometheus | [`Node::readiness`], [`Node::metrics`] |
 //! | messages in one order | [`Node::join_group`] |
 //! | leaders, shards and replicated state | the module `replication` |
 //!
@@ -83,7 +85,9 @@ mod directory;
 mod error;
 mod events;
 pub mod group;
+mod health;
 mod node;
+mod peers;
 #[cfg(feature = "replication")]
 pub mod replication;
 #[cfg(feature = "resources")]
@@ -99,12 +103,14 @@ pub mod watch {
 
 pub use address::Address;
 pub use builder::{BuildError, Builder};
-pub use error::Ended;
+pub use error::{CallError, Ended};
 pub use events::{Events, EventsError};
+pub use health::ReadinessError;
 pub use node::Node;
 #[doc(inline)]
 pub use ringwright_node::{
-    Diagnostic, DiagnosticKind, Event, LeaveReason, Members, NodeId, Quorum, Ring, RingId,
+    Diagnostic, DiagnosticKind, Event, InputError, LeaveReason, Members, NodeId, Peer, PeerChange,
+    PeerChangeError, PeerList, Quorum, Ring, RingId,
 };
 #[doc(inline)]
 pub use ringwright_totem::ring::FailureDetection;

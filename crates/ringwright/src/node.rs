@@ -1,5 +1,5 @@
 //! [`Node`], the handle through which a program talks to a running node. Most of its methods are beside their subjects, in the modules
-//! `builder`, `events`, `group` and `resource`.
+//! `builder`, `events`, `group`, `health`, `peers` and `resource`.
 
 use std::convert::Infallible;
 
@@ -23,9 +23,11 @@ pub struct Node {
     /// The task that looks for the peers runs until all clones of this sender are dropped. A node
     /// from a corosync.conf has no such task.
     pub(crate) directory: Option<mpsc::Sender<Infallible>>,
-    /// The queue to the event loop for standby; `None` on a node without resources.
+    /// True if the node has replicas, whose voters have to follow each change of the peers.
+    pub(crate) is_replicated: bool,
+    /// The queue to the code that runs the agents; `None` on a node that can't run resources.
     #[cfg(feature = "resources")]
-    pub(crate) standby: Option<mpsc::Sender<crate::resource::Message>>,
+    pub(crate) runner: Option<mpsc::Sender<crate::resource::Message>>,
 }
 
 impl std::fmt::Debug for Node {
@@ -40,9 +42,18 @@ impl Node {
         Self {
             runtime,
             directory: None,
+            is_replicated: false,
             #[cfg(feature = "resources")]
-            standby: None,
+            runner: None,
         }
+    }
+
+    /// Runs a closure that gets the sans-IO node and the time, on the node's thread.
+    pub(crate) async fn call<T: Send + 'static>(
+        &self,
+        act: impl FnOnce(&mut ringwright_node::Node, ringwright_node::Instant) -> T + Send + 'static,
+    ) -> Result<T, Ended> {
+        self.runtime.act(act).await.map_err(Ended::of_request)
     }
 
     /// Returns the node's id.
@@ -63,6 +74,7 @@ impl Node {
     ///
     /// This node's leaderships and shards end at once, and other nodes take over without waiting for a lease. So stop the work that depends
     /// on them first. This node's resources are stopped in order, and the call waits up to 10 s for them to start elsewhere.
+    /// One node of a pair [hands quorum over](crate::Quorum#two-nodes).
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn shutdown(&self) -> Ended {

@@ -5,9 +5,10 @@ use std::process::Stdio;
 use std::sync::mpsc;
 use std::time::Duration;
 
+use ringwright::ReadinessError;
 #[cfg(unix)]
 use ringwright::replication::NotReady;
-use ringwright::replication::{ReadinessError, Replicated, ReplicatedNode, StateMachine};
+use ringwright::replication::{Replicated, ReplicatedNode, StateMachine};
 use ringwright::{Builder, Node};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};

@@ -6,6 +6,7 @@
 mod coordinating;
 mod links;
 mod outputs;
+mod peer_file;
 mod requests;
 mod start;
 mod storing;
@@ -37,6 +38,7 @@ use crate::request::{Condition, Control, Inbox, SessionRequest};
 use crate::sessions::{SessionDropped, Sessions};
 use crate::store::SharedStore;
 use crate::{Batch, Counters, Ended, LinkSockets, Network, Program, Socket, Transport};
+pub use peer_file::peer_file;
 pub use start::{Launch, StartError};
 use storing::StableSaver;
 pub use thread::NodeThread;
@@ -127,6 +129,8 @@ pub(crate) struct Driver<T: Transport> {
     resources: Option<Box<dyn ResourceRunner>>,
     /// Runs the program's own resources; `None` in the daemon.
     program: Option<Box<dyn Program>>,
+    /// Stores the list of nodes of an embedded cluster.
+    peer_file: peer_file::PeerFileWriter,
     /// Why the node is leaving, unless a handle requested it.
     reason: Option<Ended>,
     /// `None` if nothing is recorded, or the recording has failed.
@@ -145,6 +149,8 @@ enum Wakeup {
     Resources(manager::Input),
     /// Ring sequence numbers up to this number have been saved.
     Preallocated(u64),
+    /// The list of nodes has been saved.
+    PeersStored,
     /// The program has dropped a group session.
     Dropped(Option<SessionDropped>),
     /// The node's address has appeared or disappeared. The value is false if the address is no longer monitored.
@@ -164,13 +170,14 @@ impl<T: Transport> Driver<T> {
             coordination.finish(ended.clone()).await;
         }
         self.saver.finish().await;
+        self.peer_file.finish().await;
         self.log.end();
         self.record_requests();
         if let Some(journal) = &mut self.journal {
             let settled = !matches!(ended, Ended::Store(_));
             journal.end(self.clock.now(), &ended.to_string(), settled);
         }
-        if let Ended::Left = ended {
+        if let Ended::Left | Ended::Removed = ended {
             info!("{ended}");
         } else {
             error!("{ended}");
@@ -234,6 +241,7 @@ impl<T: Transport> Driver<T> {
             control = self.inbox.control.recv(), if self.has_handles => Wakeup::Control(control),
             dropped = self.inbox.dropped.recv(), if self.has_handles => Wakeup::Dropped(dropped),
             seq = self.saver.preallocated(&self.store) => Wakeup::Preallocated(seq),
+            () = self.peer_file.stored() => Wakeup::PeersStored,
             answer = resource_input(&mut self.resources, &self.store) => Wakeup::Resources(answer),
             () = program_work(&mut self.program), if has_node => Wakeup::Time,
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
@@ -284,6 +292,14 @@ impl<T: Transport> Driver<T> {
             }
             Wakeup::Resources(answer) => self.input(Request::Resource(answer)),
             Wakeup::Preallocated(seq) => self.input(Input::Preallocated(seq)),
+            Wakeup::PeersStored => {
+                let node = self
+                    .node
+                    .as_mut()
+                    .expect("the node has asked for the write");
+                node.handle_input(self.clock.now(), ringwright_node::Input::Stored)
+                    .expect("each write is answered once");
+            }
             Wakeup::Control(control) => self.on_control(control)?,
             Wakeup::Dropped(Some(dropped)) => self.on_dropped(dropped),
             Wakeup::Request(Some(request)) => self.on_request(request),

@@ -33,6 +33,9 @@ pub enum Ended {
     /// The cluster was forced to go on without this node's disk.
     #[error("the node left: an operator has forced other nodes to go on without it")]
     ShutOut,
+    /// The members have removed this node from their list of nodes.
+    #[error("the node left: the cluster has removed it")]
+    Removed,
     /// The node had to leave while the ring's state could not be stored: its peers were not notified.
     #[error("the node stopped: cannot store the ring's state: {0}")]
     Store(#[source] Arc<io::Error>),

@@ -221,6 +221,28 @@ impl NodeHandle {
             .ok_or(RequestError::NotStarted)
     }
 
+    /// Waits until the node has started, and runs a closure that may give it inputs at this time.
+    ///
+    /// # Errors
+    /// [`RequestError::Ended`] if the node has ended.
+    pub async fn act<T: Send + 'static>(
+        &self,
+        act: impl FnOnce(&mut ringwright_node::Node, Instant) -> T + Send + 'static,
+    ) -> Result<T, RequestError> {
+        self.until(|_| true).await?;
+        let (reply, answer) = oneshot::channel();
+        // The caller may be gone.
+        let act = move |node: &mut _, now| drop(reply.send(act(node, now)));
+        self.request(Control::Act(Box::new(act)), answer).await
+    }
+
+    /// Applies new addresses and keys to the links, and leaves the ring's configuration as it is.
+    pub async fn reconfigure_links(&self, knet: KnetTransport) {
+        // If the node has ended, it needs no links.
+        let control = Control::ReconfigureLinks(Box::new(knet));
+        let _ = self.outbox.control.send(control).await;
+    }
+
     /// Waits until a condition on the node holds. It is checked after each input.
     ///
     /// # Errors

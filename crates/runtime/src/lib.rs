@@ -58,13 +58,13 @@ mod store;
 mod udp;
 pub mod watch;
 
-pub use driver::{Launch, NodeThread, StartError};
+pub use driver::{Launch, NodeThread, StartError, peer_file};
 pub use ended::Ended;
 pub use feed::{NodeEvent, Reader};
 pub use handle::{NodeHandle, RequestError};
 pub use knet::{KnetTransport, LinkSockets};
 pub use network::Network;
-pub use news::{History, News};
+pub use news::{Gauge, History, News};
 pub use optional::{CoordinationRunner, Program};
 pub use platform::Alarm;
 #[cfg(feature = "resources")]

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 #[cfg(feature = "resources")]
 use ringwright_node::Placement;
 use ringwright_node::unstable::Setup;
-use ringwright_node::{Event, Members};
+use ringwright_node::{Event, Members, NodeId, PeerList};
 
 use crate::{observer, watch};
 
@@ -22,6 +22,69 @@ pub struct History {
     pub events: VecDeque<Event>,
 }
 
+impl History {
+    /// Returns the number of events since the node's start.
+    #[must_use]
+    pub fn count(&self) -> u64 {
+        self.forgotten + self.events.len() as u64
+    }
+}
+
+/// A gauge's name and description, the resource that it is about if any, and its value.
+pub type Gauge = ((&'static str, &'static str), Option<String>, u32);
+
+fn gauges_of_members(members: &Members) -> [Gauge; 3] {
+    let count = u32::try_from(members.present.len()).unwrap_or(u32::MAX);
+    let failover = "1 if the members would keep quorum after the loss of any one of them.";
+    [
+        ("ringwright_members", "The number of present nodes.", count),
+        (
+            "ringwright_quorate",
+            "1 if the members have quorum.",
+            members.is_quorate.into(),
+        ),
+        (
+            "ringwright_has_failover",
+            failover,
+            members.has_failover.into(),
+        ),
+    ]
+    .map(|(name, help, value)| ((name, help), None, value))
+}
+
+#[cfg(feature = "resources")]
+fn gauges_of_placement(me: NodeId, placement: &Placement) -> impl Iterator<Item = Gauge> {
+    const RUNNING: (&str, &str) = ("ringwright_resource_running", "1 if it runs on this node.");
+    const FAILED: (&str, &str) = (
+        "ringwright_resource_failed",
+        "1 if it has just failed here.",
+    );
+    let running = placement.resources.iter();
+    let running = running.map(move |(name, node)| (RUNNING, name, *node == Some(me)));
+    let failed = placement.resources.keys().map(move |name| {
+        let mut failures = placement.failures.iter();
+        (
+            FAILED,
+            name,
+            failures.any(|it| it.node == me && it.resource == *name),
+        )
+    });
+    let all = running.chain(failed);
+    all.map(|(gauge, resource, is_set)| (gauge, Some(resource.clone()), is_set.into()))
+}
+
+/// Passes gauges of node `me` to the `metrics` facade.
+fn record(me: u32, gauges: impl IntoIterator<Item = Gauge>) {
+    for ((name, _), resource, value) in gauges {
+        let resource = resource.map(|name| ("resource", name));
+        let labels: Vec<_> = [("node", me.to_string())]
+            .into_iter()
+            .chain(resource)
+            .collect();
+        metrics::gauge!(name, &labels).set(value);
+    }
+}
+
 /// The handles' ends of the channels. They close when the node ends.
 #[derive(Clone, Debug)]
 pub struct News {
@@ -29,9 +92,26 @@ pub struct News {
     pub history: watch::Receiver<History>,
     /// The last [`Event::Members`].
     pub members: watch::Receiver<Members>,
+    /// The list of nodes; `None` unless the node agrees on it with its peers.
+    pub peers: watch::Receiver<Option<PeerList>>,
     /// The last [`Event::Placement`].
     #[cfg(feature = "resources")]
     pub placement: watch::Receiver<Placement>,
+}
+
+impl News {
+    /// Returns the gauges of node `me`. Gauges of the same name follow each other.
+    #[cfg_attr(
+        not(feature = "resources"),
+        expect(unused_variables, unused_mut, reason = "no placement")
+    )]
+    #[must_use]
+    pub fn gauges(&self, me: NodeId) -> Vec<Gauge> {
+        let mut gauges = gauges_of_members(&self.members.borrow()).to_vec();
+        #[cfg(feature = "resources")]
+        gauges.extend(gauges_of_placement(me, &self.placement.borrow()));
+        gauges
+    }
 }
 
 /// The loop's ends of the channels.
@@ -41,18 +121,18 @@ pub(crate) struct Publisher {
     history: watch::Sender<History>,
     /// See [`News::members`].
     members: watch::Sender<Members>,
+    /// See [`News::peers`].
+    peers: watch::Sender<Option<PeerList>>,
     /// See [`News::placement`].
     #[cfg(feature = "resources")]
     placement: watch::Sender<Placement>,
 }
 
 impl Publisher {
-    #[cfg_attr(
-        not(feature = "resources"),
-        expect(unused_variables, reason = "no placement")
-    )]
     pub(crate) fn new(setup: &Setup) -> Self {
         let publisher = Self::default();
+        let list = setup.agreement.as_ref().map(|it| it.peer_list());
+        publisher.peers.send_replace(list);
         // The placement names the declared resources before any of them runs.
         #[cfg(feature = "resources")]
         if let Some(supervisor) = &setup.supervisor {
@@ -67,6 +147,7 @@ impl Publisher {
         News {
             history: self.history.subscribe(),
             members: self.members.subscribe(),
+            peers: self.peers.subscribe(),
             #[cfg(feature = "resources")]
             placement: self.placement.subscribe(),
         }
@@ -76,16 +157,23 @@ impl Publisher {
     pub(crate) fn publish(&self, me: u32, event: &Event) {
         match event {
             Event::Members(members) => {
-                let count = u32::try_from(members.present.len()).unwrap_or(u32::MAX);
-                metrics::gauge!("ringwright_members", "node" => me.to_string()).set(count);
-                metrics::gauge!("ringwright_quorate", "node" => me.to_string())
-                    .set(u8::from(members.is_quorate));
+                record(me, gauges_of_members(members));
                 observer::tell(observer::Event::Members(members));
                 self.members.send_replace(members.clone());
             }
             #[cfg(feature = "resources")]
-            Event::Placement(placement) => _ = self.placement.send_replace(placement.clone()),
-            Event::Ring(_) | Event::Diagnostic(_) => {}
+            Event::Placement(placement) => {
+                let before = self.placement.send_replace(placement.clone());
+                // The facade can't drop the gauges of a withdrawn resource, so they become zero.
+                let gone = gauges_of_placement(NodeId(0), &before).filter(|(_, resource, _)| {
+                    resource
+                        .as_ref()
+                        .is_some_and(|it| !placement.resources.contains_key(it))
+                });
+                record(me, gone.chain(gauges_of_placement(NodeId(me), placement)));
+            }
+            Event::Peers(list) => _ = self.peers.send_replace(Some(list.clone())),
+            Event::Ring(_) | Event::PeersChanged(_) | Event::Diagnostic(_) => {}
             // Sessions get the events of their groups.
             _ => return,
         }
@@ -110,6 +198,7 @@ impl Drop for Publisher {
                 .values_mut()
                 .for_each(|node| *node = None);
             placement.standby.clear();
+            placement.failures.clear();
         });
     }
 }

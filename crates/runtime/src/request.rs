@@ -28,6 +28,9 @@ const CONTROLS_MAX: usize = 32;
 /// A closure to run on the node.
 pub(crate) type Query = Box<dyn FnOnce(Option<&Stack>) + Send>;
 
+/// A closure that gets the node and the time.
+pub(crate) type Act = Box<dyn FnOnce(&mut ringwright_node::Node, ringwright_totem::Instant) + Send>;
+
 /// Returns true if the condition holds, or if the caller no longer waits for it.
 pub(crate) type Condition = Box<dyn FnMut(&Stack) -> bool + Send>;
 
@@ -40,6 +43,8 @@ pub(crate) type ChangeReply = oneshot::Sender<Option<Result<CibVersion, ChangeEr
 pub(crate) enum Control {
     /// Runs a closure on the node; `None` before it has started.
     Query(Query),
+    /// Runs a closure that may give the node inputs. It is dropped before the node has started.
+    Act(Act),
     /// Checks a condition after every turn until it returns true.
     Until(Condition),
     /// Passes an operator's call to the node; `None` before it has started.
@@ -50,6 +55,8 @@ pub(crate) enum Control {
         Option<Box<KnetTransport>>,
         oneshot::Sender<Result<(), RequestError>>,
     ),
+    /// Applies new addresses and keys on a node that keeps its list of nodes itself.
+    ReconfigureLinks(Box<KnetTransport>),
     /// Changes the shared configuration; `None` before the node has started.
     #[cfg(feature = "resources")]
     Change(Change, ChangeReply),

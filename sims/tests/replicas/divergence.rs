@@ -3,10 +3,8 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use ringwright::NodeId;
-use ringwright::replication::{
-    ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine, WithStorage,
-};
+use ringwright::replication::{ApplyError, NotReady, PeerRefusal, StateMachine, WithStorage};
+use ringwright::{NodeId, ReadinessError};
 use serde::{Deserialize, Serialize};
 
 use super::own_store::{Database, text};

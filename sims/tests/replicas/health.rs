@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
 
-use ringwright::NodeId;
-use ringwright::replication::{ApplyError, NotReady, PeerRefusal, ReadinessError, StateMachine};
+use ringwright::replication::{ApplyError, NotReady, PeerRefusal, StateMachine};
+use ringwright::{NodeId, ReadinessError};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 

@@ -27,11 +27,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ringwright::replication::{
-    ApplyError, ClusterError, Machine, OpenError, PeerRefusal, ReadError, ReadinessError,
-    RecoverRefusal, Recovered, Replica, ReplicaBuilder, Replicated, ReplicatedNode, RequestId,
-    SkipRefusal, StateMachine, Status,
+    ApplyError, ClusterError, Machine, OpenError, PeerRefusal, ReadError, RecoverRefusal,
+    Recovered, Replica, ReplicaBuilder, Replicated, ReplicatedNode, RequestId, SkipRefusal,
+    StateMachine, Status,
 };
-use ringwright::{Builder, Node};
+use ringwright::{Builder, Node, ReadinessError};
 use ringwright_runtime::host::Disk;
 use ringwright_turmoil::{Files, SimHosts};
 use serde::{Deserialize, Serialize};

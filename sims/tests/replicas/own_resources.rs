@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ringwright::replication::{ApplyError, ClusterError, PeerRefusal, Replicated};
 use ringwright::resource::{Agent, Constraint, Resource, ResourceGuard, Result, Score};
-use ringwright::{BuildError, Builder, NodeId, Quorum};
+use ringwright::{BuildError, Builder, NodeId, PeerChangeError, Quorum};
 use ringwright_turmoil::Search;
 use tokio::time::sleep;
 
@@ -271,12 +271,44 @@ fn an_upgrade_adds_a_resource_and_restarts_nothing() {
     assert_eq!(world.take_calls(), "start mailer 3");
     lab.reboot(1);
     lab.pass(Duration::from_secs(20));
-    assert_eq!(world.take_calls(), "stop mailer 3");
-    let added = lab.on(1, async |node| node.add_peer(4, "n4").await);
+    // Node 1 doesn't know the new resource, which is no reason to stop it.
+    assert_eq!(world.take_calls(), "");
+}
+
+#[test]
+fn one_call_changes_the_nodes_that_hold_resources_and_the_voters() {
+    let world = World::default();
+    let builders = (1..=4).map(|me| world.node(me, me.max(3)));
+    let mut lab = Lab::with(builders, 1);
+    world.until(&mut lab, "start worker 2");
+    lab.pass(Duration::from_secs(15));
+    world.take_calls();
+    let lists = |lab: &mut Lab| {
+        lab.on(3, async |node| {
+            let listed = node.peers().unwrap().peers.into_keys();
+            let voters = node.watch_peers().borrow().voters.clone();
+            (listed.map(|id| id.0).collect::<Vec<_>>(), voters.len())
+        })
+    };
+    assert_eq!(lists(&mut lab), (vec![1, 2, 3], 3));
+    lab.on(1, async |node| node.add_peer(4, "n4").await)
+        .unwrap();
+    // The new node gets its vote once it has joined the ring.
+    lab.pass(Duration::from_secs(20));
+    assert_eq!(lists(&mut lab), (vec![1, 2, 3, 4], 4));
+    assert_eq!(world.take_calls(), "");
+    lab.on(1, async |node| node.remove_peer(2).await).unwrap();
+    world.until(&mut lab, "start worker 1");
+    assert_eq!(lists(&mut lab), (vec![1, 3, 4], 3));
+    world.take_calls();
+    // Neither list changes if one of them refuses.
     assert_eq!(
-        added,
-        Err(ClusterError::Refused(PeerRefusal::NotInNodelist(NodeId(4))))
+        lab.on(1, async |node| node.remove_peer(4).await),
+        Err(ClusterError::Refused(PeerRefusal::List(
+            PeerChangeError::NeedsRule
+        )))
     );
+    assert_eq!(lists(&mut lab), (vec![1, 3, 4], 3));
 }
 
 #[test]
@@ -374,20 +406,15 @@ fn two_accepted_holders_become_one_again_and_a_lone_start_waits_for_all() {
 }
 
 #[test]
-fn different_rules_for_quorum_are_shown_until_they_are_corrected() {
+fn nodes_with_different_rules_for_quorum_agree_on_one_rule() {
     let world = World::default();
     let mut lab = world.settle(2, |me| world.node(me, 2).quorum(Quorum::tie_breaker(me)));
-    let text = why(&mut lab, 1, "ip");
-    assert!(
-        text.contains("node 2: DISAGREES on quorum, with tie_breaker(2) among nodes [1, 2]"),
-        "{text}"
-    );
-    lab.builders
-        .borrow_mut()
-        .insert(2, world.node(2, 2).quorum(Quorum::tie_breaker(1)));
-    lab.reboot(2);
-    lab.pass(Duration::from_secs(5));
-    assert!(!why(&mut lab, 1, "ip").contains("DISAGREES"));
+    let [first, second] = [1, 2].map(|id| lab.on(id, async |node| node.peers().unwrap().quorum));
+    assert_eq!(first, second);
+    lab.sim.partition(name(1), name(2));
+    lab.pass(Duration::from_secs(20));
+    assert_ne!(lab.is_quorate(1), lab.is_quorate(2));
+    world.take_calls();
 }
 
 #[test]

@@ -76,9 +76,9 @@ fn each_node_learns_how_far_the_others_have_got_before_they_would_count_as_unhea
     lab.pass(ms(1700));
     for list in &lists {
         let status = lab.status(list);
-        assert_eq!(Vec::from_iter(status.lag.into_values()), [0; 3]);
+        assert_eq!(status.lag.into_values().collect::<Vec<_>>(), [0; 3]);
         assert_eq!(
-            Vec::from_iter(status.commands_by_node.into_values()),
+            status.commands_by_node.into_values().collect::<Vec<_>>(),
             [2; 3]
         );
     }
@@ -91,7 +91,7 @@ fn a_member_that_falls_behind_is_reported_at_once() {
     lab.begin_command(&lists[1]);
     lab.pass(ms(120));
     let lag = lab.status(&lists[1]).lag;
-    assert_eq!(Vec::from_iter(lag.into_values()), [0, 0, 1]);
+    assert_eq!(lag.into_values().collect::<Vec<_>>(), [0, 0, 1]);
 }
 
 /// The times for which reports wait, and after which a call counts as alone, are fixed.

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use ringwright::NodeId;
 use ringwright::replication::{
-    ApplyError, ClusterError, OpenError, PeerRefusal, ReadinessError, RecoverRefusal,
-    ReplicatedNode, UnavailabilityReason,
+    ApplyError, ClusterError, OpenError, PeerRefusal, RecoverRefusal, ReplicatedNode,
+    UnavailabilityReason,
 };
+use ringwright::{NodeId, ReadinessError};
 use ringwright_runtime::host::Disk;
 
 use super::{Lab, List, builder};

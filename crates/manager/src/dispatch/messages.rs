@@ -221,6 +221,7 @@ impl Manager {
                     self.on_confirmed(from, node);
                 }
             }
+            Change::Introduce(_) | Change::Forget(_) => {}
         }
         if id != NO_CALLER && !matches!(change, Change::Attribute { .. }) {
             // An operator's change may have removed the cause of a failed fencing or start, so both are tried again at once.

@@ -156,6 +156,24 @@ impl Manager {
         with_bans(&self.shared, self.cib_to_show())
     }
 
+    /// Returns each pair of a floating address's id and the name of a member whose interface for
+    /// that address is down or unplugged.
+    #[must_use]
+    pub fn unplugged(&self) -> Vec<(&str, &str)> {
+        unplugged::unplugged(&self.shared, self.shared.config.document())
+    }
+
+    /// Returns true if the members have had quorum since all leases of absent nodes expired.
+    #[must_use]
+    pub fn have_absent_leases_ended(&self) -> bool {
+        let fenced = self.shared.nodes.keys().copied();
+        let fenced = fenced.filter(|node| self.shared.is_fenced(*node));
+        let certain: Vec<_> = self.cx.ring.members.iter().copied().chain(fenced).collect();
+        let longest = self.shared.longest_lease();
+        let end = self.peer_leases.expiry_of_all(None, &certain, longest);
+        self.cx.is_quorate() && end <= self.leases.last_quorum()
+    }
+
     /// Describes the floating addresses that would conflict with a node's own address if the nodelist were replaced by `new`.
     #[must_use]
     pub fn conflicts(&self, new: impl Into<Nodelist>) -> Vec<String> {

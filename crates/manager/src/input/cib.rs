@@ -104,6 +104,7 @@ pub(crate) fn placement_input(
         }
     });
     add_unknown_nodes(&mut cib);
+    super::scores::add_scores(shared, &mut cib);
     let fences_unseen = startup_fencing(config);
     for state in &mut cib.status.nodes {
         let id = state.attrs.id().parse().ok().map(NodeId);

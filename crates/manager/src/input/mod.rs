@@ -4,4 +4,5 @@
 //! the scheduler's input here.
 
 pub(crate) mod cib;
+mod scores;
 pub(crate) mod unplugged;

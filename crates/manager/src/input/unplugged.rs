@@ -2,7 +2,7 @@
 //!
 //! Each node lists its broken interfaces in a node attribute. This module bans an address from those nodes, unless the ban would stop a
 //! resource: an address on a broken interface is better than no address, because the programs that depend on it may still serve local
-//! clients.
+//! clients. The resources that a node [avoids](embedded::AVOID) are banned in the same way.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -14,6 +14,7 @@ use ringwright_scheduler::cib::primitive::{base_id, primitives, value};
 use ringwright_scheduler::cib::{Cib, Constraint, INFINITY, Location, Primitive};
 use ringwright_scheduler::{Options, Placement, Role, Verb, place};
 
+use super::scores;
 use crate::config::addresses::floating_addresses;
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
@@ -55,7 +56,7 @@ fn is_within(ip: IpAddr, (host, prefix): (IpAddr, u32)) -> bool {
 }
 
 /// Returns each pair of an address resource's id and the name of a member whose interface for that address is broken.
-fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a str, &'a str)> {
+pub(crate) fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a str, &'a str)> {
     let members = shared.nodes.values();
     let members = members.filter(|status| status.presence == Presence::Member);
     let broken: Vec<_> = members
@@ -82,6 +83,11 @@ pub(crate) fn place_with_bans(
     options: &Options,
 ) -> Option<(Cib, Placement)> {
     let mut bans = unplugged(shared, cib);
+    for pair in scores::avoided(shared) {
+        if !bans.contains(&pair) && shared.config.agent_of(pair.0).is_some() {
+            bans.push(pair);
+        }
+    }
     // A source address stays where it is: the agent `IPsrcaddr` fails to stop without a carrier, which would get the node fenced.
     let is_source = |id: &str| {
         let mut all = primitives(cib).into_iter();
@@ -159,7 +165,7 @@ fn resources_with_fewer_instances<'a>(one: &'a Placement, other: &Placement) -> 
 
 /// Adds the bans that keep addresses off broken interfaces to the input for placement.
 pub(crate) fn with_bans(shared: &SharedState, cib: Cib) -> Cib {
-    if unplugged(shared, &cib).is_empty() {
+    if unplugged(shared, &cib).is_empty() && scores::avoided(shared).next().is_none() {
         return cib;
     }
     let options = Options {

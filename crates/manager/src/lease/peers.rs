@@ -105,6 +105,9 @@ pub(crate) struct PeerLeases {
     last_token: Option<(RingId, Instant, Option<Vec<NodeId>>)>,
     /// What is known about each node, including this node.
     nodes: BTreeMap<NodeId, PeerLease>,
+    /// The witnesses, and the nodes that are known to have held nothing when they were removed.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    idle: Vec<NodeId>,
 }
 
 impl PeerLeases {
@@ -119,6 +122,7 @@ impl PeerLeases {
             ring: RingId::default(),
             last_token: None,
             nodes: BTreeMap::new(),
+            idle: Vec::new(),
         };
         peers.reconfigure(quorum, timing);
         peers
@@ -129,6 +133,12 @@ impl PeerLeases {
     pub(crate) fn reconfigure(&mut self, quorum: &Exclusivity, timing: &Timing) {
         for (node, _) in &quorum.votes {
             self.node(*node);
+        }
+        self.idle.clone_from(&quorum.witnesses);
+        if quorum.has_agreed_list {
+            let is_removed = |node: &NodeId| quorum.votes.iter().all(|(listed, _)| listed != node);
+            self.idle
+                .extend(self.nodes.keys().copied().filter(is_removed));
         }
         self.distrust_earlier_majorities();
         let limit = LeaseDurations::new(timing, quorum, false).limit;
@@ -228,9 +238,10 @@ impl PeerLeases {
 
     /// Notes that the absent nodes may have taken any resource, and renewed its lease until now.
     pub(crate) fn suspect_absent(&mut self, now: Instant) {
-        let nodes = self.nodes.values_mut();
-        for other in nodes.filter(|other| other.joined.is_none()) {
-            other.suspected_until = Some(now);
+        for (node, other) in &mut self.nodes {
+            if other.joined.is_none() && !self.idle.contains(node) {
+                other.suspected_until = Some(now);
+            }
         }
     }
 
@@ -380,6 +391,7 @@ impl PeerLeases {
             return holders.iter().map(free).max().max(suspected);
         }
         let absent = self.nodes.keys().filter(|node| !members.contains(node));
+        let absent = absent.filter(|node| !self.idle.contains(node));
         absent.map(free).max().max(suspected)
     }
 

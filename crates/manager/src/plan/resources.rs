@@ -10,6 +10,7 @@ use core::time::Duration;
 use ringwright_scheduler::cib::primitive::base_id;
 
 use crate::Instant;
+use crate::embedded;
 use crate::fencing::watchdog::Watchdog;
 use crate::io::{Event, Output};
 use crate::lease::Leases;
@@ -62,8 +63,10 @@ impl ResourceHandler<'_> {
     /// Queues the job of a step, unless it is delayed.
     pub(crate) fn queue_job(&mut self, job: Job) {
         let action = &job.action;
-        if action.operation == Operation::Stop {
-            // Whatever the outcome, the resource no longer counts as held.
+        // A program's resource may use its lease to finish its work, and the node ends that lease
+        // with the stop or at the stop's timeout. Any other resource no longer counts as held,
+        // whatever the outcome.
+        if action.operation == Operation::Stop && action.agent.provider != embedded::PROVIDER {
             self.leases.release(&action.resource);
         }
         if let Some(ended) =

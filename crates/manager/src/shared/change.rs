@@ -53,6 +53,12 @@ pub enum Change {
         /// The node's name.
         node: String,
     },
+    /// Note that a node which is about to be added to the nodelist holds nothing, so that it isn't
+    /// fenced before its first start.
+    Introduce(NodeId),
+    /// Forget a node that was removed from the nodelist, and holds nothing. Source: `crm_node
+    /// --remove`.
+    Forget(NodeId),
 }
 
 /// Reason why a change failed. Unless noted otherwise, nothing changed.

@@ -28,6 +28,7 @@ use super::codec::{self, fnv};
 use crate::NodeId;
 use crate::config::options;
 use crate::config::stored_cib::{CibVersion, StoredCib};
+use crate::embedded;
 use crate::resource::Operation;
 
 /// The state shared by all members of a settled membership.
@@ -371,7 +372,8 @@ impl SharedState {
                 self.handovers.insert(resource.clone(), digest.to_string());
             }
         }
-        status.presence = if orderly && holds.is_empty() {
+        let is_witness = status.attributes.contains_key(embedded::WITNESS);
+        status.presence = if (orderly || is_witness) && holds.is_empty() {
             Presence::Left
         } else {
             Presence::Lost
@@ -477,6 +479,23 @@ impl SharedState {
                 }
                 self.on_fenced(id);
             }
+            Change::Introduce(node) => {
+                let status = self.nodes.get(node);
+                if status.is_none_or(|status| status.presence == Presence::Unseen) {
+                    let mut status = NodeStatus::new(&node.to_string(), 0);
+                    status.presence = Presence::Left;
+                    self.nodes.insert(*node, status);
+                }
+                self.bump_num_updates();
+            }
+            Change::Forget(node) => {
+                let status = self.nodes.get(node);
+                if status.is_some_and(|status| status.presence == Presence::Member) {
+                    return Err(ChangeError::IsMember(node.to_string()));
+                }
+                self.on_fenced(*node);
+                self.nodes.remove(node);
+            }
         }
         Ok(())
     }
@@ -522,6 +541,9 @@ impl SharedState {
             .collect();
         // The first change gives the cluster its id, from the time and the text.
         let history = match self.config.cluster_id() {
+            // Programs store no configuration, so a restarted majority would get another id, and
+            // the outdated state of a minority could win.
+            0 if new.option(embedded::MARK.0) == Some(embedded::MARK.1) => 0,
             0 => self.now << 24 | fnv(text.as_bytes()) >> 40 | 1,
             history => history,
         };

@@ -79,6 +79,16 @@ impl NodeStatus {
         held.map(|(id, _)| id.as_str())
     }
 
+    /// Returns the sum of a resource's fail counts; `u32::MAX` stands for `INFINITY`.
+    #[must_use]
+    pub fn fail_count(&self, resource: &str) -> u32 {
+        let prefix = format!("fail-count-{resource}#");
+        let counts = self.attributes.iter();
+        let counts = counts.filter(|(name, _)| name.starts_with(&prefix));
+        let counts = counts.map(|(_, count)| count.parse().unwrap_or(u32::MAX));
+        counts.fold(0, u32::saturating_add)
+    }
+
     /// Returns true if failures of the resource are counted.
     pub(crate) fn has_failed(&self, resource: &str) -> bool {
         let counted = |name: &String| {

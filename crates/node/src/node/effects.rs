@@ -4,6 +4,7 @@
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::ToString;
+use alloc::vec::Vec;
 
 use ringwright_totem::group::Event as GroupEvent;
 use ringwright_totem::{self as totem, NodeId, Target, ring};
@@ -96,6 +97,9 @@ impl Node {
             totem::Event::Ring(event) => self.departures.on_ring_event(event),
             totem::Event::Transitional(ring) => self.departures.on_transitional(ring),
             totem::Event::Regular(ring) => {
+                if let Some(agreement) = &mut self.agreement {
+                    agreement.on_ring(self.now, ring.ring_id, &ring.members);
+                }
                 let ring = self.departures.on_regular(ring);
                 self.report(Event::Ring(ring));
             }
@@ -119,8 +123,17 @@ impl Node {
         }
     }
 
-    fn report_members(&mut self, present: BTreeSet<NodeId>, is_quorate: bool) {
+    pub(super) fn report_members(&mut self, present: BTreeSet<NodeId>, is_quorate: bool) {
+        let survives_any_loss = |options: &totem::quorum::Options| {
+            let exclusivity = options.exclusivity();
+            present.iter().all(|lost| {
+                let rest: Vec<_> = present.iter().copied().filter(|it| it != lost).collect();
+                let is_half_of_pair = options.two_node != 0 && rest.len() == 1;
+                is_half_of_pair || exclusivity.basis(&rest).is_some()
+            })
+        };
         let members = Members {
+            has_failover: is_quorate && self.stack.config().quorum().is_some_and(survives_any_loss),
             present,
             is_quorate,
         };

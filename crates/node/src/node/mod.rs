@@ -14,11 +14,13 @@
 
 mod departures;
 mod effects;
+mod listing;
 mod start;
 #[cfg(feature = "resources")]
 mod supervising;
 mod unstable;
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -29,6 +31,7 @@ use crate::event::Members;
 use crate::io::{Input, InputError, Output};
 use crate::knet;
 use crate::links::Links;
+use crate::peers::Agreement;
 use crate::stack::{Request, Stack};
 use crate::stored::Storage;
 pub use effects::notable_diagnostic;
@@ -56,6 +59,8 @@ pub struct Node {
     /// Turns the resource manager's actions into tasks; `None` unless a program declares resources.
     #[cfg(feature = "resources")]
     supervisor: Option<crate::resources::Supervisor>,
+    /// Agrees on the list of nodes; `None` if the list is fixed, or the caller changes it.
+    agreement: Option<Box<Agreement>>,
     /// Combines the writes of the stack; `None` if the caller keeps corosync's files instead.
     storage: Option<Storage>,
     /// The process group that the node has joined.
@@ -95,8 +100,14 @@ impl Node {
         self.now = now;
         match input {
             Input::Multicast(payload) => self.multicast(payload)?,
-            Input::Standby(_) if self.has_left => return Err(InputError::Leaving),
-            _ if self.has_left => {}
+            Input::Datagram { .. }
+            | Input::Timeout
+            | Input::Pong(_)
+            | Input::Stored
+            | Input::Done { .. }
+            | Input::Shutdown
+                if self.has_left => {}
+            _ if self.has_left => return Err(InputError::Leaving),
             Input::Datagram { link, from, bytes } => {
                 if let Some(links) = &mut self.links {
                     links.receive(now, link, from, bytes, &mut self.outputs);
@@ -109,24 +120,31 @@ impl Node {
                 self.has_timeout = true;
             }
             Input::Pong(node) => self.feed(RingInput::LinkHint(LinkHint::HostUp(node))),
-            Input::Stored => {
-                let write = self.storage.as_mut().and_then(Storage::end_write);
-                let write = write.ok_or(InputError::NotAwaited)?;
-                for answer in [write.for_ring, write.for_manager].into_iter().flatten() {
-                    self.feed(answer);
-                }
-            }
-            Input::Shutdown => self.feed(RingInput::Leave),
+            Input::Stored => self.on_stored()?,
+            Input::Shutdown => self.leave(),
+            Input::ChangePeers(change) => self.change_peers(&change)?,
+            Input::ConfirmOff(node) => self.confirm_off(node)?,
             #[cfg(feature = "resources")]
-            Input::Done { id, outcome } if let Some(supervisor) = &mut self.supervisor => {
-                supervisor.on_done(now.since(Instant::ZERO), id, &outcome)?;
-            }
-            #[cfg(feature = "resources")]
-            Input::Standby(is_on) if let Some(supervisor) = &mut self.supervisor => {
-                supervisor.set_standby(is_on);
-            }
+            input if self.supervisor.is_some() => self.feed_supervisor(input)?,
             Input::Done { .. } => return Err(InputError::NotAwaited),
-            Input::Standby(_) => return Err(InputError::NoResources),
+            _ => return Err(InputError::NoResources),
+        }
+        Ok(())
+    }
+
+    fn on_stored(&mut self) -> Result<(), InputError> {
+        if let Some(storage) = &mut self.storage {
+            let write = storage.end_write().ok_or(InputError::NotAwaited)?;
+            if let Some(answer) = write.for_ring {
+                self.feed(answer);
+            }
+            if !write.has_peers {
+                return Ok(());
+            }
+        }
+        let agreement = self.agreement.as_mut();
+        if !agreement.is_some_and(|agreement| agreement.on_stored(self.now)) {
+            return Err(InputError::NotAwaited);
         }
         Ok(())
     }
@@ -164,6 +182,13 @@ impl Node {
             if is_due(self.ring_timeout(), self.now) {
                 self.feed(RingInput::Timeout);
             }
+        } else if let Some((from, content)) =
+            (self.links.as_mut()).and_then(|links| links.peer_lists.pop_front())
+        {
+            if let Some(agreement) = &mut self.agreement {
+                agreement.on_datagram(self.now, from, &content);
+            }
+        } else if !self.is_ring_blocked() && self.agree() {
         } else if let Some(bytes) = self
             .storage
             .as_mut()
@@ -188,6 +213,9 @@ impl Node {
         let times = [
             self.ring_timeout(),
             self.links.as_ref().and_then(Links::poll_timeout),
+            (self.agreement.as_ref())
+                .and_then(|agreement| agreement.poll_timeout())
+                .filter(|_| !self.is_ring_blocked()),
             #[cfg(feature = "resources")]
             self.supervisor
                 .as_ref()

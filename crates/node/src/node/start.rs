@@ -1,5 +1,6 @@
 //! How a [`Node`] starts. A program's [`Config`] and a corosync.conf both become a [`Setup`].
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,10 +10,12 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::departures::Departures;
 use super::{Node, PID, TIME_MAX};
-use crate::config::{Config, StartError};
+use crate::StartError;
+use crate::config::{Config, link_config};
 use crate::event::Members;
-use crate::io::InputError;
+use crate::io::{InputError, Output};
 use crate::links::Links;
+use crate::peers::Agreement;
 use crate::stack::{Stack, manager};
 use crate::stored::{Storage, StoredState};
 
@@ -33,6 +36,9 @@ pub struct Setup {
     /// The supervisor of a program's own resources. Default: none.
     #[cfg(feature = "resources")]
     pub supervisor: Option<crate::resources::Supervisor>,
+    /// The node's part in changes of the list of nodes; `None` if the caller decides on that list.
+    /// Default: none.
+    pub agreement: Option<Box<Agreement>>,
     /// True if the caller takes the node's requests for a journal. Default: false.
     pub is_recorded: bool,
 }
@@ -49,6 +55,7 @@ impl Setup {
             resources: None,
             #[cfg(feature = "resources")]
             supervisor: None,
+            agreement: None,
             is_recorded: false,
         }
     }
@@ -66,8 +73,11 @@ impl Setup {
     /// If the nodelist, the packet size or the quorum options are invalid.
     pub fn start(self, now: Instant) -> Result<Node, ConfigError> {
         let stack = Stack::new(self.config, self.resources, self.stable, self.seed, now)?;
+        let notice = self.agreement.as_ref().and_then(|it| it.override_notice());
         Ok(Node {
             links: self.links,
+            agreement: self.agreement,
+            outputs: notice.map(Output::Event).into_iter().collect(),
             #[cfg(feature = "resources")]
             supervisor: self.supervisor,
             recorded: self.is_recorded.then(Vec::new),
@@ -86,6 +96,7 @@ impl Stack {
             stack: self,
             #[cfg(feature = "resources")]
             supervisor: None,
+            agreement: None,
             storage: None,
             group: None,
             has_pings: true,
@@ -123,13 +134,16 @@ impl Node {
         if now.max(Instant::ZERO + since_1970) > TIME_MAX {
             return Err(StartError::invalid(InputError::TimeTooLarge));
         }
-        let ring = config.ring()?.with_preallocation(true);
+        let kept = stored.filter(|_| !config.is_beside_corosync);
+        let agreement = Agreement::new(config.agreement()?, kept)?;
+        let ring = agreement.ring_config();
         let state = stored.map(|bytes| StoredState::decode(ring.me().0, bytes));
         let state = state.transpose()?.unwrap_or_default();
         let group = config.group.as_deref().map(GroupName::try_from).transpose();
         let group =
             group.map_err(|_| StartError::invalid("the group's name is longer than 128 bytes"))?;
-        let links = Links::new(config.links(ring.timing())?, &seed, now, since_1970);
+        let paths = agreement.add_paths(link_config(ring.me(), ring.timing()));
+        let links = Links::new(config.links(paths)?, &seed, now, since_1970);
         let seed = xxh3_64(&seed);
         let stable = Stable {
             ring_seq: state.ring_seq,
@@ -142,7 +156,11 @@ impl Node {
         #[cfg(feature = "resources")]
         let setup = {
             let at_zero = since_1970.saturating_sub(now.since(Instant::ZERO));
-            super::supervising::add_resources(setup, config, &state, at_zero)?
+            super::supervising::add_resources(setup, config, &agreement, at_zero)?
+        };
+        let setup = Setup {
+            agreement: (!config.is_beside_corosync).then(|| Box::new(agreement)),
+            ..setup
         };
         let mut node = Self {
             storage: Some(Storage::new(state)),

@@ -1,44 +1,39 @@
 //! The part of [`Node`] that only exists with the feature `resources`: it connects the [`Supervisor`] with the resource manager.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::Instant;
 
 use super::{Node, Setup};
-use crate::config::{Config, StartError};
-use crate::io::Output;
+use crate::io::{Input, InputError, Output};
+use crate::peers::Agreement;
 use crate::resources::{Explanation, Supervisor, explain};
+use crate::stack::manager;
 use crate::stack::manager::resource::{ExitCode, Outcome};
-use crate::stack::manager::{self, Settings, StoredCib};
 use crate::stack::{Effect, Request};
-use crate::stored::StoredState;
+use crate::{Config, StartError};
 
-/// Checks the resources, if there are any, and gives the node a manager and a supervisor for them.
-/// `at_zero` is the time of day at the origin of the node's clock.
+/// Checks the resources, and gives the node a manager and a supervisor for them. `at_zero` is the
+/// time of day at the origin of the node's clock.
 pub(super) fn add_resources(
     mut setup: Setup,
     config: &Config,
-    state: &StoredState,
+    agreement: &Agreement,
     at_zero: Duration,
 ) -> Result<Setup, StartError> {
-    if config.declaration.is_empty() {
+    // A node without resources still confirms the others' leases. But beside corosync, it must not
+    // count as a node for the resources of an operator.
+    if config.declaration.is_empty() && config.is_beside_corosync {
         return Ok(setup);
     }
-    let peers: Vec<_> = config
-        .peers
-        .iter()
-        .map(|(id, address)| (*id, Some(address.ip())))
-        .collect();
-    let supervisor = Supervisor::new(config.me, &peers, config.quorum, &config.declaration);
-    setup.supervisor = Some(supervisor.map_err(StartError::Invalid)?);
-    let stored = (!state.resources.is_empty())
-        .then(|| StoredCib::decode("the stored state", &state.resources));
-    let settings = Settings::default()
-        .with_stored_config(stored.transpose().map_err(|_| StartError::Damaged)?)
+    let supervisor = Supervisor::new(agreement, config.declaration.clone());
+    let supervisor = supervisor.map_err(StartError::Invalid)?;
+    let settings = supervisor
+        .manager_settings()
         .with_unix_at_zero(at_zero.as_secs())
         .with_exact_leases(true);
+    setup.supervisor = Some(supervisor);
     Ok(setup.with_resources(Some(settings)))
 }
 
@@ -55,6 +50,29 @@ impl Node {
         )
     }
 
+    /// Handles the inputs that concern resources.
+    pub(super) fn feed_supervisor(&mut self, input: Input<'_>) -> Result<(), InputError> {
+        let now = self.now.since(Instant::ZERO);
+        let (supervisor, manager) = (self.supervisor.as_mut().zip(self.stack.manager()))
+            .expect("a node with a supervisor has a manager");
+        match input {
+            Input::Done { id, outcome } => supervisor.on_done(now, id, &outcome),
+            Input::Standby(is_on) => {
+                supervisor.set_standby(is_on);
+                Ok(())
+            }
+            Input::Declare(resource, constraints) => supervisor.declare(resource, constraints),
+            Input::Withdraw(resource) => supervisor.withdraw(resource),
+            Input::Score {
+                resource,
+                node,
+                score,
+            } => supervisor.set_score(now, manager, (resource, node), score),
+            Input::Cleanup(resource) => supervisor.clean_up(now, manager, resource),
+            other => unreachable!("the node handles {other:?} itself"),
+        }
+    }
+
     pub(super) fn on_manager_output(&mut self, output: manager::Output) {
         let (supervisor, manager) = self
             .supervisor
@@ -62,12 +80,7 @@ impl Node {
             .zip(self.stack.manager())
             .expect("a node with a supervisor has a manager");
         let output = supervisor.on_output(self.now.since(Instant::ZERO), output, manager);
-        match (output, &mut self.storage) {
-            (Some(manager::Output::Store(config)), Some(storage)) => {
-                storage.state.resources = config.encode();
-                let answer = Request::Resource(manager::Input::Stored(config.mark()));
-                storage.next_write().for_manager = Some(answer);
-            }
+        match (output, &self.storage) {
             // The promised API has no way to ask about the host's interfaces, so such a node has to
             // assume that its host is connected.
             (Some(manager::Output::AwaitNetwork { attempt, .. }), Some(_)) => {
@@ -88,6 +101,9 @@ impl Node {
         let Some((supervisor, manager)) = self.supervisor.as_mut().zip(self.stack.manager()) else {
             return false;
         };
+        if let Some(agreement) = &self.agreement {
+            supervisor.follow(agreement);
+        }
         let input = supervisor.poll_input(self.now.since(Instant::ZERO), manager);
         // The input may confirm that a lease has ended, so the caller gets these outputs before the
         // datagrams that pass the confirmation on.

@@ -1,11 +1,12 @@
 //! The methods of [`Node`] for ringwright's own event loop, daemon and simulators: several processes
 //! and links, reloads, votes, and the journal.
 
-use ringwright_totem::{Instant, Rejected};
+use ringwright_totem::{Input as RingInput, Instant, Rejected};
 
 use super::Node;
 use crate::knet;
 use crate::links::{LinkSettings, Links};
+use crate::peer_list::{PeerChange, PeerChangeError};
 use crate::stack::{Request, Stack};
 
 #[doc(hidden)]
@@ -33,7 +34,19 @@ impl Node {
         request: impl Into<Request>,
     ) -> Result<(), Rejected> {
         self.now = now;
-        self.request(request.into())
+        match request.into() {
+            Request::Ring(RingInput::Leave) if self.agreement.is_some() => self.leave(),
+            request => self.request(request)?,
+        }
+        Ok(())
+    }
+
+    /// Checks a change of the peers without making it.
+    ///
+    /// # Errors
+    /// If [`Input::ChangePeers`](crate::Input::ChangePeers) would refuse the change.
+    pub fn check_peer_change(&mut self, change: &PeerChange) -> Result<(), PeerChangeError> {
+        self.goal_of(change).map(drop)
     }
 
     /// Passes a report of the kernel, or a message that bypasses the ring, to the links.
@@ -71,6 +84,14 @@ impl Node {
         self.recorded
             .iter_mut()
             .flat_map(|recorded| recorded.drain(..))
+    }
+
+    /// Returns true if a resource is declared here, or was withdrawn and may still run.
+    #[cfg(feature = "resources")]
+    #[must_use]
+    pub fn may_run(&self, resource: &str) -> bool {
+        let supervisor = self.supervisor.as_ref();
+        supervisor.is_some_and(|supervisor| supervisor.may_run(resource))
     }
 
     /// Ends the lease of one resource, or of all resources.

@@ -1,6 +1,7 @@
-//! Resources and constraints as Rust values, their checks, and their translation into Pacemaker's configuration (the CIB).
+//! Resources and constraints as Rust values, their checks, their text for the other members, and
+//! their elements in Pacemaker's configuration (the CIB).
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -9,14 +10,13 @@ use core::net::IpAddr;
 use core::ops::RangeInclusive;
 use core::time::Duration;
 
-use ringwright_scheduler::cib::options::{ACCEPT_TWO_HOLDERS, LEASE};
+use ringwright_scheduler::cib::options::LEASE;
 use ringwright_scheduler::cib::{
-    self, Cib, Colocation, INFINITY, Location, Operation, Order, Primitive,
+    self, Colocation, Expression, INFINITY, Location, Operation, Order, Primitive,
 };
 use ringwright_totem::NodeId;
 
 use crate::quorum::Rule;
-use crate::stack::manager::{CIB_MAX, StoredCib, configuration_errors};
 
 /// How much a resource wants a node, from `-Score::INFINITY` to [`Score::INFINITY`]. A node with
 /// any other score doesn't start. Source: Pacemaker's scores.
@@ -27,6 +27,13 @@ impl Score {
     /// The score of a mandatory constraint, 1,000,000. It means "must". Its negative means "must
     /// not", which wins over "must".
     pub const INFINITY: Self = Self(INFINITY);
+
+    pub(super) fn check(self) -> Result<(), String> {
+        if (-INFINITY..=INFINITY).contains(&self.0) {
+            return Ok(());
+        }
+        Err("a score must be from -INFINITY to INFINITY, which is 1000000".into())
+    }
 }
 
 impl core::ops::Neg for Score {
@@ -47,8 +54,6 @@ impl fmt::Display for Score {
     }
 }
 
-/// The cluster option, and its value, that mark a configuration as declared by a program, and not written by an operator.
-pub(super) const MARK: (&str, &str) = ("cluster-infrastructure", "ringwright-embedded");
 /// The id of the fence device that stands for the program's fencing.
 pub(super) const FENCE_DEVICE: &str = "ringwright-fencing";
 /// The valid monitor intervals and timeouts.
@@ -56,13 +61,16 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 
 /// Something that the cluster keeps running on exactly one node, such as a worker. Source: Pacemaker's primitive.
 ///
-/// Declare the same resources on every node, at each start. If declarations differ, as during an upgrade, the declaration of the node that
-/// has joined a quorum last since its start is in force, and a resource only runs on nodes that declare it. So add a new resource on all
-/// nodes before a constraint makes an old resource depend on it.
+/// The cluster runs what its present members declare, and a resource only runs on nodes that declare
+/// it. If the members differ in a resource's settings or constraints, as during an upgrade, the
+/// declaration in force stays until its last node stops. A colocation or an order counts as a
+/// constraint of the resource that depends on the other.
 ///
-/// A resource whose monitor fails is restarted. It moves to another node after [several failures](Resource::migration_threshold), or after
-/// one failed start. A node's failures are forgotten a minute after the last of them. If a leased resource has failed on every node that
-/// may run it, it is tried again earlier, after pauses that grow.
+/// A resource whose monitor fails is restarted. It moves to another node after
+/// [several failures](Resource::migration_threshold), or after one failed start. It may return a
+/// minute later. Each time it fails there again, that pause becomes four times as long, up to a day,
+/// unless no other node can run it. If a leased resource has failed on every node that may run it,
+/// it is tried again after 2 s, and then after pauses that grow to a minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Resource {
@@ -79,7 +87,7 @@ pub struct Resource {
     /// See [`Resource::stickiness`].
     stickiness: i32,
     /// See [`Resource::migration_threshold`].
-    migration_threshold: u32,
+    pub(super) migration_threshold: u32,
 }
 
 impl Resource {
@@ -158,6 +166,74 @@ impl Resource {
         }
     }
 
+    /// Returns what two nodes have to agree on to run the resource for each other.
+    pub(super) fn kind(&self) -> String {
+        match (&self.address, self.is_leased) {
+            (Some(address), _) => format!("address-{address}"),
+            (None, true) => "leased".into(),
+            (None, false) => "unleased".into(),
+        }
+    }
+
+    /// Returns the resource's line of a declaration, with those of the `constraints` whose subject
+    /// it is. Their order doesn't matter.
+    pub(super) fn to_line(&self, constraints: &[Constraint]) -> String {
+        let own = constraints.iter().filter(|it| it.subject() == self.name);
+        let mut words: BTreeSet<_> = own
+            .map(|constraint| match &constraint.0 {
+                Kind::Location(_, node, score) => format!(" location={node}:{score}"),
+                Kind::Colocation(_, with, score) => format!(" colocation={with}:{score}"),
+                Kind::Order(first, _) => format!(" after={first}"),
+            })
+            .collect();
+        words.extend(self.address.iter().map(|it| format!(" address={it}")));
+        format!(
+            "{} leased={} monitor={} timeout={} stickiness={} threshold={}{}\n",
+            self.name,
+            self.is_leased,
+            self.monitor_interval.as_millis(),
+            self.timeout.as_millis(),
+            self.stickiness,
+            self.migration_threshold,
+            String::from_iter(words)
+        )
+    }
+
+    /// Reads a line of a member's declaration; `None` if it is invalid.
+    pub(super) fn from_line(line: &str) -> Option<(Self, Vec<Constraint>)> {
+        let mut words = line.split(' ');
+        let (mut resource, mut constraints) = (Self::leased(words.next()?), Vec::new());
+        for word in words {
+            let ((key, value), name) = (word.split_once('=')?, resource.name.clone());
+            let millis = || value.parse().ok().map(Duration::from_millis);
+            let scored = || {
+                let (other, score) = value.split_once(':')?;
+                Some((other, score.parse().ok()?))
+            };
+            match key {
+                "leased" => resource.is_leased = value.parse().ok()?,
+                "address" => resource.address = Some(value.into()),
+                "monitor" => resource.monitor_interval = millis()?,
+                "timeout" => resource.timeout = millis()?,
+                "stickiness" => resource.stickiness = value.parse().ok()?,
+                "threshold" => resource.migration_threshold = value.parse().ok()?,
+                "location" => {
+                    let (node, score) = scored()?;
+                    constraints.push(Kind::Location(name, node.parse().ok()?, score));
+                }
+                "colocation" => {
+                    let (with, score) = scored()?;
+                    constraints.push(Kind::Colocation(name, with.into(), score));
+                }
+                "after" => constraints.push(Kind::Order(value.into(), name)),
+                // A later release may know more.
+                _ => {}
+            }
+        }
+        resource.check().ok()?;
+        Some((resource, constraints.into_iter().map(Constraint).collect()))
+    }
+
     fn check(&self) -> Result<(), &'static str> {
         let is_plain = self
             .name
@@ -167,6 +243,12 @@ impl Resource {
             Err(
                 "a name has up to 64 ASCII letters, digits, `-`, `_` and `.`, and begins with a letter",
             )
+        } else if self
+            .address
+            .iter()
+            .any(|it| it.contains(char::is_whitespace))
+        {
+            Err("an address has no white space")
         } else if self.name == FENCE_DEVICE {
             Err("this name is reserved")
         } else if !TIMES.contains(&self.monitor_interval) || !TIMES.contains(&self.timeout) {
@@ -180,7 +262,7 @@ impl Resource {
         }
     }
 
-    fn primitive(&self, rule: Rule) -> Primitive {
+    pub(super) fn primitive(&self, rule: Rule) -> Primitive {
         let [interval, timeout] =
             [self.monitor_interval, self.timeout].map(|it| format!("{}ms", it.as_millis()));
         let mut primitive = Primitive::new(&self.name, self.agent())
@@ -253,15 +335,24 @@ impl Constraint {
         Self(Kind::Order(first.into(), then.into()))
     }
 
-    /// Checks this constraint against the resources, the nodes and the `earlier` constraints.
-    fn check(
+    /// Returns the resource that this constraint places or delays.
+    pub(super) fn subject(&self) -> &str {
+        match &self.0 {
+            Kind::Location(resource, ..) | Kind::Colocation(resource, ..) => resource,
+            Kind::Order(_, then) => then,
+        }
+    }
+
+    /// Checks this constraint against the resources, the `earlier` constraints, and the nodes if
+    /// they are given.
+    pub(super) fn check(
         &self,
         resources: &BTreeSet<&str>,
-        nodes: &[u32],
+        nodes: Option<&[u32]>,
         earlier: &[Self],
     ) -> Result<(), String> {
         let (resource, other, score) = match &self.0 {
-            Kind::Location(_, node, _) if !nodes.contains(node) => {
+            Kind::Location(_, node, _) if nodes.is_some_and(|all| !all.contains(node)) => {
                 return Err(format!("node {node} isn't among the peers"));
             }
             Kind::Location(resource, _, score) => (resource, None, *score),
@@ -276,8 +367,8 @@ impl Constraint {
             Err(format!("there is no resource {unknown:?}"))
         } else if other == Some(resource) {
             Err("it names the same resource twice".into())
-        } else if !(-INFINITY..=INFINITY).contains(&score) {
-            Err("a score must be from -INFINITY to INFINITY, which is 1000000".into())
+        } else if let Err(why) = Score(score).check() {
+            Err(why)
         } else if let Some(rival) = earlier.iter().find(|it| it.has_same_subject(self)) {
             Err(format!("there already is {rival}"))
         } else if self.closes_cycle(earlier) {
@@ -297,7 +388,7 @@ impl Constraint {
     }
 
     /// Returns the two resources of a colocation or an order.
-    fn edge(&self) -> Option<(&str, &str)> {
+    pub(super) fn edge(&self) -> Option<(&str, &str)> {
         match &self.0 {
             Kind::Location(..) => None,
             Kind::Colocation(from, to, _) | Kind::Order(from, to) => Some((from, to)),
@@ -324,14 +415,18 @@ impl Constraint {
         reached.contains(start)
     }
 
-    fn element(&self) -> cib::Constraint {
+    /// Returns the constraint as in a CIB. Without influence, a colocation's dependent resource
+    /// never makes its primary move.
+    pub(super) fn element(&self, has_influence: bool) -> cib::Constraint {
         match &self.0 {
+            // With a rule, the configuration needn't list the node, which may come and go.
             Kind::Location(resource, node, score) => {
-                Location::new(resource, &node.to_string(), *score).into()
+                let is_node = Expression::compare("#uname", "eq", &node.to_string());
+                Location::by_rules(resource, [cib::Rule::all([is_node]).score(*score)]).into()
             }
-            Kind::Colocation(resource, with, score) => {
-                Colocation::new(resource, with, *score).into()
-            }
+            Kind::Colocation(resource, with, score) => Colocation::new(resource, with, *score)
+                .set("influence", &has_influence.to_string())
+                .into(),
             Kind::Order(first, then) => Order::new(first, then).into(),
         }
     }
@@ -372,95 +467,70 @@ impl Declaration {
         })
     }
 
-    /// Returns true if the node needs no resource manager.
+    /// Returns true if the program has said nothing.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.resources.is_empty() && self.constraints.is_empty() && !self.can_fence
     }
 
-    fn check(&self, nodes: &[u32], rule: Rule) -> Result<(), String> {
-        match (rule, self.can_fence) {
-            (Rule::TwoNodeWithFencing, false) => {
-                return Err("`Quorum::two_node_with_fencing` needs `fencing`".into());
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.resources.iter().any(|resource| resource.name == name)
+    }
+
+    /// Removes a resource, and the constraints that name it.
+    pub(super) fn remove(&mut self, name: &str) {
+        self.resources.retain(|resource| resource.name != name);
+        self.constraints.retain(|constraint| {
+            let (one, other) = constraint.edge().unwrap_or((constraint.subject(), ""));
+            one != name && other != name
+        });
+    }
+
+    /// Returns the nodes that location constraints name.
+    pub(super) fn located_nodes(&self) -> Vec<u32> {
+        let node = |constraint: &Constraint| match constraint.0 {
+            Kind::Location(_, node, _) => Some(node),
+            _ => None,
+        };
+        self.constraints.iter().filter_map(node).collect()
+    }
+
+    /// Says why the resources can't run under a rule for quorum.
+    pub(super) fn check_rule(&self, rule: Rule) -> Result<(), String> {
+        let unleased = self.resources.iter().find(|resource| !resource.is_leased);
+        match (rule, self.can_fence, unleased) {
+            _ if self.is_empty() => Ok(()),
+            (Rule::TwoNodeWithFencing, false, _) => {
+                Err("`Quorum::two_node_with_fencing` needs `fencing`".into())
             }
-            (Rule::TwoNodeAcceptingTwoHolders, true) => {
-                return Err("with `fencing`, use `Quorum::two_node_with_fencing`".into());
+            (Rule::TwoNodeAcceptingTwoHolders, true, _) => {
+                Err("with `fencing`, use `Quorum::two_node_with_fencing`".into())
             }
-            _ => {}
+            (Rule::Majority | Rule::TieBreaker(_), false, Some(resource)) => Err(format!(
+                "resource {:?}: it could run twice after its node is lost: add `fencing`, or make \
+                 it obey a lease with `Resource::leased`",
+                resource.name
+            )),
+            _ => Ok(()),
         }
+    }
+
+    pub(super) fn check(&self, nodes: &[u32], rule: Rule) -> Result<(), String> {
+        self.check_rule(rule)?;
         let mut names = BTreeSet::new();
         for resource in &self.resources {
-            let checked = if !names.insert(resource.name()) {
-                Err("it is declared twice")
-            } else if !resource.is_leased
-                && !self.can_fence
-                && rule != Rule::TwoNodeAcceptingTwoHolders
-            {
-                Err(
-                    "it could run twice after its node is lost: add `fencing`, or make it obey a lease with `Resource::leased`",
-                )
-            } else {
+            let checked = if names.insert(resource.name()) {
                 resource.check()
+            } else {
+                Err("it is declared twice")
             };
             checked.map_err(|why| format!("resource {:?}: {why}", resource.name))?;
         }
         for (index, constraint) in self.constraints.iter().enumerate() {
             constraint
-                .check(&names, nodes, &self.constraints[..index])
+                .check(&names, Some(nodes), &self.constraints[..index])
                 .map_err(|why| format!("constraint {constraint}: {why}"))?;
         }
         Ok(())
-    }
-
-    /// Checks the declaration, and returns it as the resource manager's configuration. `peers` has each node's id, and its IP address if
-    /// that is known. `nodes` has the same ids, ascending.
-    pub(super) fn to_cib(
-        &self,
-        peers: &[(u32, Option<IpAddr>)],
-        nodes: &[u32],
-        rule: Rule,
-    ) -> Result<StoredCib, String> {
-        self.check(nodes, rule)?;
-        // A program has no operator who would clean failures up, so they expire.
-        let mut builder = Cib::builder()
-            .option(MARK.0, MARK.1)
-            .option("stonith-enabled", &self.can_fence.to_string())
-            .rsc_default("failure-timeout", "60s");
-        if rule == Rule::TwoNodeAcceptingTwoHolders {
-            builder = builder.option(ACCEPT_TWO_HOLDERS, "true");
-        }
-        for id in nodes.iter().map(u32::to_string) {
-            builder = builder.unseen(cib::Node::new(&id).set("id", &id));
-        }
-        for resource in &self.resources {
-            builder = builder.resource(resource.primitive(rule));
-        }
-        for constraint in &self.constraints {
-            builder = builder.constraint(constraint.element());
-        }
-        if self.can_fence {
-            let mut device =
-                Primitive::new(FENCE_DEVICE, "stonith:embedded").param("pcmk_host_check", "none");
-            if rule == Rule::TwoNodeWithFencing {
-                device = device.param("pcmk_delay_base", &format!("{}:5s", nodes[0]));
-            }
-            builder = builder.resource(device);
-        }
-        let text = builder.build().map_err(|why| why.to_string())?.to_xml();
-        if text.len() > CIB_MAX {
-            return Err(format!(
-                "there are too many resources and constraints: they take {} bytes of {CIB_MAX}",
-                text.len()
-            ));
-        }
-        let config = StoredCib::parse("the resources", &text).map_err(|why| why.to_string())?;
-        let hosts: BTreeMap<_, _> = peers
-            .iter()
-            .filter_map(|(id, ip)| Some(((*ip)?, id.to_string())))
-            .collect();
-        match configuration_errors(&config, &hosts).first() {
-            Some(why) => Err(format!("resource {why}")),
-            None => Ok(config),
-        }
     }
 }

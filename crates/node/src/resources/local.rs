@@ -107,6 +107,11 @@ impl LocalResource {
         self.declared.address.is_some()
     }
 
+    /// Returns true if the resource is stopped, and no task is under way.
+    pub(super) fn is_idle(&self) -> bool {
+        !self.needs_stop && self.running.is_none() && self.waiting.is_none()
+    }
+
     pub(super) fn has_lost_lease(&self) -> bool {
         self.declared.is_leased && self.until.is_none()
     }
@@ -200,6 +205,14 @@ impl LocalResource {
         if self.until <= Some(now) || is_leased && restarts {
             self.set_lease(None, effects);
         }
+        // The lease is renewed during a stop, but not beyond the stop's timeout.
+        if self.stop_deadline().is_some_and(|end| end <= now) {
+            self.set_lease(None, effects);
+            let attempt = self.running.as_mut().and_then(|task| task.attempt.take());
+            if let Some(attempt) = attempt {
+                effects.answer(attempt, ocf::Outcome::done(ExitCode::Ok));
+            }
+        }
         if self.running.is_none() && is_leased && self.needs_stop && self.until.is_none() {
             self.begin(now, Operation::Stop, None, 0, effects);
         }
@@ -292,6 +305,12 @@ impl LocalResource {
         });
     }
 
+    /// Returns the timeout of a leased resource's stop for which the manager waits.
+    fn stop_deadline(&self) -> Option<Duration> {
+        let task = self.running.as_ref().filter(|_| self.declared.is_leased)?;
+        (task.operation == Operation::Stop && task.attempt.is_some()).then_some(task.deadline)
+    }
+
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
         let overdue = self
             .running
@@ -302,6 +321,7 @@ impl LocalResource {
             .filter(|_| self.declared.is_leased)
             .into_iter()
             .chain(overdue)
+            .chain(self.stop_deadline())
             .min()
     }
 }

@@ -10,72 +10,98 @@ use ringwright_scheduler::{Cause, Change, Options, Reason, Verb, place};
 use ringwright_totem::NodeId;
 
 use super::declaration::FENCE_DEVICE;
-use crate::event::Placement;
+use super::union::{STANDBY, UNDECLARED};
+use crate::event::{Failure, Placement};
+use crate::stack::manager::embedded::{AVOID, SCORE, WITNESS};
 use crate::stack::manager::resource::ExitCode;
-use crate::stack::manager::{Manager, NodeStatus, Presence, Work};
+use crate::stack::manager::{Manager, NodeStatus, Presence, UNPLUGGED_BAN, Work};
 
-/// Pacemaker's node attribute for standby.
-pub(super) const STANDBY: &str = "standby";
-/// The node attribute in which each member describes its rule for quorum, and its peers.
-pub(super) const QUORUM_RULE: &str = "ringwright-quorum";
+/// Returns the present members that have a manager.
+pub(super) fn members(manager: &Manager) -> impl Iterator<Item = (&NodeId, &NodeStatus)> {
+    let nodes = manager.shared().nodes.iter();
+    nodes.filter(|(_, status)| status.presence == Presence::Member)
+}
 
-/// Returns each member's rule for quorum if the members disagree, and nothing otherwise.
-pub(super) fn differing_rules(manager: &Manager) -> BTreeMap<NodeId, &String> {
-    let members = manager
-        .shared()
-        .nodes
-        .iter()
-        .filter(|(_, it)| it.presence == Presence::Member);
-    let mut rules: BTreeMap<_, _> = members
-        .filter_map(|(id, it)| Some((*id, it.attributes.get(QUORUM_RULE)?)))
-        .collect();
-    if rules.values().min() == rules.values().max() {
-        rules.clear();
-    }
-    rules
+/// Returns true if a member is on standby, and has stopped all its resources.
+pub(super) fn is_drained(manager: &Manager, id: NodeId, status: &NodeStatus) -> bool {
+    let is_busy = manager
+        .running()
+        .any(|(_, step, _)| matches!(&step.work, Work::Agent { node, .. } if *node == id));
+    status.attributes.contains_key(STANDBY) && status.possibly_held().next().is_none() && !is_busy
+}
+
+fn runs(status: &NodeStatus, resource: &str) -> bool {
+    let history = status.resources.get(resource);
+    history.is_some_and(|history| history.digest_if_running().is_some())
+}
+
+/// Returns what is wrong with a resource on a node, if anything. `unplugged` is
+/// [`Manager::unplugged`].
+fn failure_of(
+    (node, status): (NodeId, &NodeStatus),
+    resource: &str,
+    unplugged: &[(&str, &str)],
+) -> Option<Failure> {
+    let history = status.resources.get(resource);
+    let records = || history.into_iter().flat_map(|it| it.records().values());
+    // A probe that finds the resource running has an unexpected result too, but is no failure.
+    let failed = records().filter(|record| record.failed() && record.code != 0);
+    let (reason, has_recovered) = match failed.max_by_key(|record| record.call) {
+        _ if unplugged.contains(&(resource, &status.name)) => {
+            ("its interface is down or unplugged".into(), false)
+        }
+        Some(record) => {
+            let why = match &*record.reason {
+                "" => ExitCode::from(record.code).to_string(),
+                reason => reason.into(),
+            };
+            let is_outdated = records().any(|later| later.call > record.call);
+            let reason = format!("its {} failed: {why}", record.operation);
+            (reason, is_outdated && runs(status, resource))
+        }
+        None if status
+            .attributes
+            .contains_key(&format!("{AVOID}{resource}")) =>
+        {
+            ("it has failed here repeatedly".into(), false)
+        }
+        None => return None,
+    };
+    Some(Failure {
+        resource: resource.into(),
+        node,
+        reason,
+        has_recovered,
+    })
 }
 
 impl Placement {
     /// Derives the placement of the cluster's resources, and of the resources that this node has `declared`.
-    pub(super) fn new<'a>(
-        manager: &'a Manager,
-        declared: impl Iterator<Item = &'a String>,
-    ) -> Self {
-        let shared = manager.shared();
-        let members = || {
-            shared
-                .nodes
-                .iter()
-                .filter(|(_, it)| it.presence == Presence::Member)
-        };
+    pub(super) fn new<'a>(manager: &'a Manager, declared: impl Iterator<Item = &'a str>) -> Self {
         let node_of = |name: &str| {
-            let runs = |node: &NodeStatus| {
-                node.resources
-                    .get(name)
-                    .is_some_and(|it| it.digest_if_running().is_some())
-            };
-            members().find(|(_, node)| runs(node)).map(|(id, _)| *id)
+            let holder = members(manager).find(|(_, status)| runs(status, name));
+            holder.map(|(id, _)| *id)
         };
-        let is_drained = |(id, node): &(&NodeId, &NodeStatus)| {
-            let is_busy = manager
-                .running()
-                .any(|(_, step, _)| matches!(&step.work, Work::Agent { node, .. } if node == *id));
-            node.attributes.contains_key(STANDBY)
-                && node.possibly_held().next().is_none()
-                && !is_busy
-        };
-        let configured = shared
-            .config
-            .document()
-            .resources
-            .iter()
-            .map(|it| it.attrs().id());
-        let names = configured
-            .chain(declared.map(String::as_str))
-            .filter(|name| *name != FENCE_DEVICE);
+        let configured = manager.shared().config.document().resources.iter();
+        // A resource that nobody declares any more is still shown until it has stopped.
+        let held = members(manager).flat_map(|(_, status)| status.possibly_held());
+        let names = (configured
+            .map(|it| it.attrs().id())
+            .chain(declared)
+            .chain(held))
+        .filter(|name| *name != FENCE_DEVICE);
+        let resources: BTreeMap<String, _> =
+            names.map(|name| (name.into(), node_of(name))).collect();
+        let (mut failures, unplugged) = (Vec::new(), manager.unplugged());
+        for name in resources.keys() {
+            let on = |(id, status): (&NodeId, _)| failure_of((*id, status), name, &unplugged);
+            failures.extend(members(manager).filter_map(on));
+        }
+        let drained = members(manager).filter(|(id, status)| is_drained(manager, **id, status));
         Self {
-            resources: names.map(|name| (name.into(), node_of(name))).collect(),
-            standby: members().filter(is_drained).map(|(id, _)| *id).collect(),
+            resources,
+            standby: drained.map(|(id, _)| *id).collect(),
+            failures,
         }
     }
 }
@@ -124,7 +150,7 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
     let (changes, reasons) = place(&manager.cib_to_place(), &options)
         .map(|it| (it.changes, it.reasons))
         .unwrap_or_default();
-    let rules = differing_rules(manager);
+    let unplugged = manager.unplugged();
     let describe = |(id, status): (&NodeId, &NodeStatus)| {
         let scores = reasons
             .iter()
@@ -135,12 +161,8 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
             .map(|(_, why)| format!("not fenced: {why}"));
         (
             *id,
-            state_of(status, resource)
-                .chain(
-                    rules
-                        .get(id)
-                        .map(|it| format!("DISAGREES on quorum, with {it}")),
-                )
+            (state_of(status).map(String::from).into_iter())
+                .chain(failure_of((*id, status), resource, &unplugged).map(|it| it.reason))
                 .chain(unfenced)
                 .chain(scores.filter_map(score_text))
                 .collect(),
@@ -169,9 +191,7 @@ fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[C
     let detail = match (change, change.and_then(|it| it.dest.as_ref())) {
         _ if !manager.is_settled() => Some("the members are changing".into()),
         _ if !manager.is_quorate() => Some("this node's partition has no quorum".into()),
-        _ if !is_configured => {
-            Some("the declaration in force, which is another node's, lacks it".into())
-        }
+        _ if !is_configured => Some("the members haven't put its declaration into force".into()),
         (Some(_), _) if let Some(fenced) = fenced => {
             Some(format!("node {fenced} has to be fenced"))
         }
@@ -204,9 +224,10 @@ fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[C
     )
 }
 
-/// Describes what keeps a node from running resources, and the resource's last failure on that node.
-fn state_of(node: &NodeStatus, resource: &str) -> impl Iterator<Item = String> {
-    let state = match node.presence {
+/// Describes what keeps a node from running resources.
+fn state_of(node: &NodeStatus) -> Option<&'static str> {
+    match node.presence {
+        Presence::Member if node.attributes.contains_key(WITNESS) => Some("a witness"),
         Presence::Member if node.attributes.contains_key(STANDBY) => Some("on standby"),
         Presence::Member => node
             .attributes
@@ -216,25 +237,7 @@ fn state_of(node: &NodeStatus, resource: &str) -> impl Iterator<Item = String> {
         Presence::Lost => Some("lost"),
         Presence::Fenced => Some("fenced"),
         Presence::Unseen => Some("not seen yet, or without resources"),
-    };
-    let records = node
-        .resources
-        .get(resource)
-        .into_iter()
-        .flat_map(|it| it.records().values());
-    // A probe that finds the resource running has an unexpected result too, but is no failure.
-    let failure = records
-        .filter(|it| it.failed() && it.code != 0)
-        .max_by_key(|it| it.call)
-        .map(|it| {
-            let why = if it.reason.is_empty() {
-                ExitCode::from(it.code).to_string()
-            } else {
-                it.reason.clone()
-            };
-            format!("its {} failed: {why}", it.operation)
-        });
-    state.map(String::from).into_iter().chain(failure)
+    }
 }
 
 /// Describes a part of a score in the program's terms, which have no ids for constraints.
@@ -242,6 +245,9 @@ fn score_text(reason: &Reason) -> Option<String> {
     let cause = match &reason.cause {
         // The node's state is shown already.
         Cause::Unavailable => return None,
+        Cause::Location(id) if id.starts_with(UNDECLARED) => "not declaring it".into(),
+        Cause::Location(id) if id.starts_with(SCORE) => "the nodes' scores".into(),
+        Cause::Location(id) if id.starts_with(UNPLUGGED_BAN) => "failures".into(),
         Cause::Location(_) => "a location constraint".into(),
         Cause::ColocatedWith { primary, .. } => format!("its colocation with {primary}"),
         Cause::DependentPreference { dependent, .. } => {

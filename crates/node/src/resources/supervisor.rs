@@ -3,55 +3,53 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec;
 use alloc::vec::Vec;
-use core::net::IpAddr;
+use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 
 use ringwright_totem::NodeId;
 
-use super::declaration::{Declaration, MARK};
+use super::declaration::{Constraint, Declaration, Resource, Score};
 use super::local::{Effects, LocalResource, exit_status, undeclared};
-use super::placement::{QUORUM_RULE, STANDBY, differing_rules};
+use super::placement::members;
+use super::publisher::{Listed, Publisher, ResourceGate};
+use super::union::RUNS;
 use crate::event::{DiagnosticKind, Placement};
+use crate::peers::Agreement;
+use crate::quorum::Rule;
+use crate::stack::manager::embedded::{AVOID, SCORE};
 use crate::stack::manager::resource::{Action, AttemptId, Fencing, Operation};
-use crate::stack::manager::{self, Change, ChangeError, Manager, StoredCib};
-use crate::{Event, InputError, Outcome, Output, Quorum, Task, TaskId, quorum};
+use crate::stack::manager::{self, Change, Manager, Settings, StoredCib};
+use crate::{Event, InputError, Outcome, Output, Task, TaskId};
 
-/// The id of the change that submits the declaration.
-const DECLARE: u64 = 1;
-/// The id of the change that begins or ends standby.
-const SET_STANDBY: u64 = 2;
-/// The id of the change that shows this node's rule for quorum to the other members.
-const SHOW_RULE: u64 = 3;
-/// The pause after a refused change. The manager may refuse at once, so a retry without a pause would never end.
-const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// The id of the supervisor's changes, of which only one is under way. The ids of the event loop's
+/// own changes count up from zero.
+const CHANGE: u64 = u64::MAX - 1;
 
-/// Submits a program's declaration, and turns the manager's requests into the program's tasks and leases. Its outputs are
-/// [`Output::Run`], [`Output::Lease`], [`Event::Placement`], and [`Event::Diagnostic`] for errors.
+/// Submits a program's declaration, and turns the manager's requests into the program's tasks and
+/// leases. Its outputs are [`Output::Run`], [`Output::Lease`], [`Event::Placement`] and
+/// [`Event::Diagnostic`].
 #[derive(Debug)]
 pub struct Supervisor {
     /// This node's id.
     me: NodeId,
-    /// The program's declaration, until the cluster has it. It is submitted only once, or nodes of two releases would take turns for ever.
-    undeclared: Option<StoredCib>,
-    /// The resources that the program runs, by name.
+    declaration: Declaration,
+    /// The nodes' own addresses at this node's start, each with the node's name in the CIB.
+    hosts: BTreeMap<IpAddr, String>,
+    /// True if the cluster is a pair whose rule for quorum nobody has named.
+    lacks_rule: bool,
+    /// This node's declaration as a configuration, until the members have merged theirs.
+    first_config: StoredCib,
+    /// The resources that the program runs, by name. A withdrawn resource stays until it is stopped.
     resources: BTreeMap<String, LocalResource>,
     /// The names of the floating addresses, whose requests the caller carries out with the kernel.
     addresses: BTreeSet<String>,
-    /// True if the program can fence nodes.
-    can_fence: bool,
     /// The unanswered fencings, by their targets.
     fencings: BTreeMap<u32, (TaskId, AttemptId)>,
-    /// True if the program wants this node on standby.
-    wants_standby: bool,
-    /// This node's value of the attribute [`QUORUM_RULE`].
-    rule: String,
-    /// True while the members disagree on that rule, once the error has been reported.
-    rules_differ: bool,
-    /// The ids of the changes that the manager hasn't answered.
-    changes: BTreeSet<u64>,
-    /// No change is submitted before this time.
-    retry_at: Duration,
+    publisher: Publisher,
+    /// When this node stops avoiding a resource next.
+    review_at: Option<Duration>,
     /// The placement, as last reported.
     placement: Placement,
     /// The version of the shared state that `placement` was derived from; `None` if something else may have changed the placement.
@@ -61,46 +59,226 @@ pub struct Supervisor {
 }
 
 impl Supervisor {
-    /// Creates the supervisor of node `me`. `peers` has each node's id, and its IP address if that is known.
+    /// Creates the supervisor of a node with this list of nodes. A witness declares nothing.
     ///
     /// # Errors
-    /// Names the resource or the constraint that is invalid, and says why. Also fails if two nodes have no rule for quorum.
-    pub fn new(
-        me: u32,
-        peers: &[(u32, Option<IpAddr>)],
-        quorum: Option<Quorum>,
-        declaration: &Declaration,
-    ) -> Result<Self, String> {
-        if quorum.is_none() && peers.len() == 2 {
-            return Err("two nodes can't tell a dead peer from a cut: set `quorum` to `Quorum::two_node_with_fencing`, \
-                        `Quorum::tie_breaker` or `Quorum::two_node_accepting_two_holders`"
-                .into());
+    /// Names the resource or the constraint that is invalid, and says why. Also fails if two nodes
+    /// with resources have no rule for quorum.
+    pub fn new(agreement: &Agreement, mut declaration: Declaration) -> Result<Self, String> {
+        let (me, goal) = (agreement.me(), agreement.goal());
+        if goal.is_witness(me) {
+            declaration = Declaration::default();
         }
-        let declared = || declaration.resources.iter();
-        let mut ids: Vec<_> = peers.iter().map(|(id, _)| *id).collect();
-        ids.sort_unstable();
-        let (_, rule) = quorum::resolve(quorum, &ids)?;
-        Ok(Self {
-            me: NodeId(me),
-            undeclared: Some(declaration.to_cib(peers, &ids, rule)?),
-            resources: declared()
-                .map(|it| (it.name.clone(), LocalResource::new(it.clone())))
-                .collect(),
+        let host = |(id, peer): (NodeId, crate::Peer)| {
+            let address: SocketAddr = peer.address?.parse().ok()?;
+            Some((address.ip(), id.to_string()))
+        };
+        let listed = Listed {
+            goal: goal.clone(),
+            counted: agreement.counted().clone(),
+            is_confirmed: false,
+        };
+        let mut supervisor = Self {
+            me,
+            declaration: Declaration::default(),
+            hosts: (agreement.peer_list().peers.into_iter().filter_map(host)).collect(),
+            lacks_rule: agreement.lacks_rule(),
+            first_config: StoredCib::default(),
+            resources: BTreeMap::new(),
             addresses: BTreeSet::new(),
-            can_fence: declaration.can_fence,
             fencings: BTreeMap::new(),
-            wants_standby: false,
-            rule: format!("{rule} among nodes {ids:?}"),
-            rules_differ: false,
-            changes: BTreeSet::new(),
-            retry_at: Duration::ZERO,
-            placement: Placement {
-                resources: declared().map(|it| (it.name.clone(), None)).collect(),
-                ..Placement::default()
-            },
+            publisher: Publisher::new(me, listed, &declaration),
+            review_at: None,
+            placement: Placement::default(),
             reported: None,
             effects: Effects::default(),
-        })
+        };
+        // The program's constraints may still name a node that the cluster has removed.
+        let nodes = [goal.ids(), agreement.given_ids()].concat();
+        supervisor.first_config = supervisor.replace_declaration(declaration, &nodes)?;
+        let names = supervisor.resources.keys();
+        supervisor.placement.resources = names.map(|name| (name.clone(), None)).collect();
+        Ok(supervisor)
+    }
+
+    /// Returns what this node declares.
+    #[must_use]
+    pub fn declaration(&self) -> &Declaration {
+        &self.declaration
+    }
+
+    /// Returns the settings with which the manager has to start.
+    #[must_use]
+    pub fn manager_settings(&self) -> Settings {
+        Settings::default()
+            .with_stored_config(Some(self.first_config.clone()))
+            .with_attributes(self.publisher.attributes(Duration::ZERO))
+    }
+
+    /// Checks a declaration whose constraints may name `nodes`, and makes it this node's. Returns
+    /// the configuration that it would make alone.
+    fn replace_declaration(
+        &mut self,
+        new: Declaration,
+        nodes: &[u32],
+    ) -> Result<StoredCib, String> {
+        if self.lacks_rule && !new.is_empty() {
+            return Err(
+                "two nodes can't tell a dead peer from a cut: add a `witness`, or set \
+                        `quorum` to `Quorum::two_node_with_fencing`, `Quorum::tie_breaker` or \
+                        `Quorum::two_node_accepting_two_holders`"
+                    .into(),
+            );
+        }
+        let roster = &self.publisher.listed.goal;
+        let config = new.to_cib(roster, nodes, &self.hosts)?;
+        let known = self.declaration.unplaceable(roster);
+        for name in new.unplaceable(roster).difference(&known) {
+            let text = format!("{name} will never run: no node meets all constraints on it");
+            let event = Event::diagnostic(DiagnosticKind::Unsatisfiable, text);
+            self.effects.outputs.push_back(Output::Event(event));
+        }
+        for resource in &new.resources {
+            if !self.addresses.contains(resource.name()) {
+                let local = || LocalResource::new(resource.clone());
+                self.resources
+                    .entry(resource.name().into())
+                    .or_insert_with(local);
+            }
+        }
+        self.publisher.declare(&new);
+        (self.declaration, self.reported) = (new, None);
+        Ok(config)
+    }
+
+    /// Adds a resource and its constraints to this node's declaration.
+    pub(crate) fn declare(
+        &mut self,
+        resource: Resource,
+        constraints: Vec<Constraint>,
+    ) -> Result<(), InputError> {
+        let (name, roster) = (resource.name(), &self.publisher.listed.goal);
+        // The program's agent for the withdrawn resource may still have to stop it.
+        let is_withdrawn = !self.declaration.has(name) && self.may_run(name);
+        if roster.is_witness(self.me) {
+            return Err(InputError::Invalid("a witness runs no resources".into()));
+        } else if is_withdrawn {
+            let why =
+                format!("resource {name:?}: a withdrawn resource of this name is still stopping");
+            return Err(InputError::Invalid(why));
+        }
+        let nodes = [roster.ids(), self.declaration.located_nodes()].concat();
+        let mut new = self.declaration.clone();
+        new.resources.push(resource);
+        new.constraints.extend(constraints);
+        let replaced = self.replace_declaration(new, &nodes);
+        replaced.map(drop).map_err(InputError::Invalid)
+    }
+
+    /// Takes a resource, and the constraints that name it, out of this node's declaration.
+    pub(crate) fn withdraw(&mut self, name: &str) -> Result<(), InputError> {
+        if !self.declaration.has(name) {
+            let why = format!("this node doesn't declare a resource {name:?}");
+            return Err(InputError::Invalid(why));
+        }
+        self.declaration.remove(name);
+        self.publisher.declare(&self.declaration);
+        self.reported = None;
+        Ok(())
+    }
+
+    /// Returns true if a resource is declared here, or was withdrawn and may still run.
+    pub(crate) fn may_run(&self, name: &str) -> bool {
+        self.resources.contains_key(name) || self.addresses.contains(name)
+    }
+
+    /// Says why this node's resources can't run under a rule for quorum.
+    pub(crate) fn check_rule(&self, rule: Rule) -> Result<(), String> {
+        self.declaration.check_rule(rule)
+    }
+
+    /// Fails unless this node or the cluster has such a resource.
+    fn check_known(&self, name: &str) -> Result<(), InputError> {
+        if self.declaration.has(name) || self.placement.resources.contains_key(name) {
+            return Ok(());
+        }
+        Err(InputError::Invalid(format!(
+            "there is no resource {name:?}"
+        )))
+    }
+
+    pub(crate) fn set_score(
+        &mut self,
+        now: Duration,
+        manager: &Manager,
+        (resource, node): (&str, NodeId),
+        score: Score,
+    ) -> Result<(), InputError> {
+        self.check_known(resource)?;
+        score.check().map_err(InputError::Invalid)?;
+        if node != self.me && !manager.members().contains(&node) {
+            return Err(InputError::UnknownNode(node));
+        }
+        let change = Change::Attribute {
+            node: node.to_string(),
+            name: format!("{SCORE}{resource}"),
+            value: (score.0 != 0).then(|| score.0.to_string()),
+        };
+        self.publisher.order(now, vec![change])
+    }
+
+    pub(crate) fn clean_up(
+        &mut self,
+        now: Duration,
+        manager: &Manager,
+        resource: &str,
+    ) -> Result<(), InputError> {
+        self.check_known(resource)?;
+        if manager.is_settled() && !manager.is_quorate() {
+            return Err(InputError::NoQuorum);
+        }
+        let (name, mut changes) = (format!("{AVOID}{resource}"), Vec::new());
+        let failed = members(manager).filter(|(id, _)| {
+            let mut failures = self.placement.failures.iter();
+            failures.any(|it| it.node == **id && it.resource == resource)
+        });
+        // A cleanup makes the members probe the resource again, which healthy nodes don't need.
+        for (_, status) in failed {
+            changes.push(Change::Attribute {
+                node: status.name.clone(),
+                name: name.clone(),
+                value: None,
+            });
+            changes.push(Change::Cleanup {
+                resource: Some(resource.into()),
+                node: Some(status.name.clone()),
+            });
+        }
+        self.publisher.order(now, changes)
+    }
+
+    pub(crate) fn confirm_off(&mut self, now: Duration, node: NodeId) -> Result<(), InputError> {
+        let node = node.to_string();
+        self.publisher
+            .order(now, vec![Change::ConfirmFenced { node }])
+    }
+
+    /// Takes note of the present list of nodes.
+    pub(crate) fn follow(&mut self, agreement: &Agreement) {
+        let (known, is_confirmed) = (&self.publisher.listed, agreement.is_confirmed());
+        let now = (agreement.goal(), agreement.counted(), is_confirmed);
+        if (&known.goal, &known.counted, known.is_confirmed) != now {
+            self.publisher.listed = Listed {
+                goal: now.0.clone(),
+                counted: now.1.clone(),
+                is_confirmed,
+            };
+            (self.lacks_rule, self.publisher.is_stale) = (agreement.lacks_rule(), true);
+        }
+    }
+
+    pub(crate) fn gate<'a>(&'a self, manager: &'a Manager) -> ResourceGate<'a> {
+        self.publisher.gate(manager)
     }
 
     /// Makes [`Self::on_output`] return the requests for floating addresses. By default they become tasks, as a simulation needs it.
@@ -120,7 +298,7 @@ impl Supervisor {
 
     /// Sets whether this node should be on standby.
     pub fn set_standby(&mut self, is_on: bool) {
-        self.wants_standby = is_on;
+        (self.publisher.wants_standby, self.publisher.is_stale) = (is_on, true);
     }
 
     /// Handles an output of the manager, and returns it if the caller has to handle it.
@@ -147,7 +325,15 @@ impl Supervisor {
                 });
             }
             manager::Output::Fence { attempt, request } => self.on_fencing(attempt, &request),
-            manager::Output::Changed { id, result } => self.on_changed(now, id, result.err()),
+            manager::Output::Changed { id: CHANGE, result } => {
+                self.reported = None;
+                self.publisher.on_changed(now, result.err());
+            }
+            // The configuration follows from the members' declarations, so no disk needs it.
+            manager::Output::Store(config) => {
+                let answer = manager::Input::Stored(config.mark());
+                self.effects.answers.push_back(answer);
+            }
             manager::Output::Cancel(attempt) => {
                 self.resources
                     .values_mut()
@@ -178,7 +364,7 @@ impl Supervisor {
                 shared.config.term() << 32 | u64::from(shared.transition),
             );
             local.advance(now, &mut self.effects);
-        } else if action.agent.is_device() && self.can_fence {
+        } else if action.agent.is_device() && self.declaration.can_fence {
             self.effects
                 .answer(action.attempt, exit_status(&Outcome::Ok));
         } else {
@@ -189,7 +375,9 @@ impl Supervisor {
 
     fn on_fencing(&mut self, attempt: AttemptId, request: &Fencing) {
         let outcome = match request.target.as_ref().and_then(|name| name.parse().ok()) {
-            _ if !self.can_fence => Outcome::Failed("the program on this node can't fence".into()),
+            _ if !self.declaration.can_fence => {
+                Outcome::Failed("the program on this node can't fence".into())
+            }
             // The other requests only ask whether the device works.
             _ if !request.operation.stops_target() => Outcome::Ok,
             None => Outcome::Failed("the target isn't a node of this program".into()),
@@ -205,28 +393,6 @@ impl Supervisor {
             }
         };
         self.effects.answer(attempt, exit_status(&outcome));
-    }
-
-    fn on_changed(&mut self, now: Duration, id: u64, error: Option<ChangeError>) {
-        self.changes.remove(&id);
-        self.reported = None;
-        match error {
-            Some(error @ ChangeError::Refused(_)) => self.give_up_declaration(&error.to_string()),
-            // The next attempt finds out whether the change is still needed.
-            Some(_) => self.retry_at = now + RETRY_PAUSE,
-            None if id == DECLARE => self.undeclared = None,
-            None => {}
-        }
-    }
-
-    fn give_up_declaration(&mut self, why: &str) {
-        self.undeclared = None;
-        self.effects
-            .outputs
-            .push_back(Output::Event(Event::diagnostic(
-                DiagnosticKind::DeclarationRefused,
-                format!("this node's resources are not in force: {why}"),
-            )));
     }
 
     /// Handles the program's result of a task.
@@ -271,10 +437,18 @@ impl Supervisor {
                 .for_each(|it| it.advance(now, &mut self.effects));
             self.report_placement(manager);
         }
-        self.effects
-            .answers
-            .pop_front()
-            .or_else(|| self.next_change(now, manager))
+        if let Some(answer) = self.effects.answers.pop_front() {
+            return Some(answer);
+        }
+        self.publisher.is_stale |= self.review_at.take_if(|at| *at <= now).is_some();
+        let was_stale = self.publisher.is_stale;
+        let change = self.publisher.next_change(now, manager);
+        if was_stale {
+            self.review_at = self.publisher.poll_timeout(now);
+            let events = self.publisher.events.drain(..).map(Output::Event);
+            self.effects.outputs.extend(events);
+        }
+        change.map(|change| manager::Input::Change { id: CHANGE, change })
     }
 
     /// Returns the next output for the program.
@@ -288,70 +462,8 @@ impl Supervisor {
         self.resources
             .values()
             .filter_map(LocalResource::poll_timeout)
+            .chain(self.review_at)
             .min()
-    }
-
-    /// Returns a change that brings the shared state closer to what the program wants.
-    fn next_change(&mut self, now: Duration, manager: &Manager) -> Option<manager::Input> {
-        if now < self.retry_at || !manager.is_settled() || manager.is_leaving() {
-            return None;
-        }
-        let (shared, config) = (manager.shared(), &manager.shared().config);
-        let own = shared.nodes.get(&self.me)?;
-        let attributes = [
-            (SET_STANDBY, STANDBY, self.wants_standby.then_some("on")),
-            (SHOW_RULE, QUORUM_RULE, Some(&*self.rule)),
-        ];
-        for (id, name, value) in attributes {
-            if own.attributes.get(name).map(String::as_str) != value && self.changes.insert(id) {
-                let change = Change::Attribute {
-                    node: own.name.clone(),
-                    name: name.into(),
-                    value: value.map(String::from),
-                };
-                return Some(manager::Input::Change { id, change });
-            }
-        }
-        let declared = self.undeclared.as_ref().filter(|_| manager.is_quorate())?;
-        let version = config.version();
-        if declared.text() == config.text() {
-            self.undeclared = None;
-        } else if version.epoch > 0 && config.option(MARK.0) != Some(MARK.1) {
-            self.give_up_declaration(
-                "the ring has an operator's configuration, which they would replace",
-            );
-        } else if self.changes.insert(DECLARE) {
-            let change = Change::Replace {
-                text: declared.text().into(),
-                based_on: Some((version.admin_epoch, version.epoch)),
-            };
-            return Some(manager::Input::Change {
-                id: DECLARE,
-                change,
-            });
-        }
-        None
-    }
-
-    /// Reports members that count quorum differently. Refusing such a member would itself split the cluster into two quorate parts.
-    fn check_rules(&mut self, manager: &Manager) {
-        let rules = differing_rules(manager);
-        let other = rules.iter().find(|(_, rule)| ***rule != self.rule);
-        let is_reported = core::mem::replace(&mut self.rules_differ, other.is_some());
-        if let Some((node, rule)) = other
-            && !is_reported
-        {
-            let line = format!(
-                "a cut may start resources twice: node {node} has {rule}, but this node has {}",
-                self.rule
-            );
-            self.effects
-                .outputs
-                .push_back(Output::Event(Event::diagnostic(
-                    DiagnosticKind::QuorumDiffers(*node),
-                    line,
-                )));
-        }
     }
 
     fn report_placement(&mut self, manager: &Manager) {
@@ -359,8 +471,28 @@ impl Supervisor {
         if core::mem::replace(&mut self.reported, version) == version {
             return;
         }
-        self.check_rules(manager);
-        let mut placement = Placement::new(manager, self.resources.keys().chain(&self.addresses));
+        self.publisher.is_stale = true;
+        let own = manager.shared().nodes.get(&self.me);
+        // Until the members know of a withdrawal, they may still plan a start here.
+        let is_needed = |name: &str| {
+            let is_planned = manager.running().any(|(_, step, _)| {
+                matches!(&step.work, manager::Work::Agent { node, action, .. }
+                    if *node == self.me && action.resource == name)
+            });
+            let is_known = |status: &manager::NodeStatus| {
+                status.attributes.contains_key(&format!("{RUNS}{name}"))
+                    || status.possibly_held().any(|id| id == name)
+            };
+            self.declaration.has(name)
+                || !manager.is_settled()
+                || is_planned
+                || own.is_some_and(is_known)
+        };
+        self.resources
+            .retain(|name, local| is_needed(name) || !local.is_idle());
+        self.addresses.retain(|name| is_needed(name));
+        let declared = self.declaration.resources.iter().map(Resource::name);
+        let mut placement = Placement::new(manager, declared);
         // While the ring is broken, the shared state can't learn that this node has lost a lease.
         for (name, node) in &mut placement.resources {
             let has_ended = match self.resources.get(name) {

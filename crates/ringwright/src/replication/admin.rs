@@ -16,10 +16,11 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{Instrument, info};
 
+use crate::ReadinessError;
 use crate::replication::cluster::needed_disks;
 use crate::replication::error::list;
 use crate::replication::replica::{Remote, Status, log_path};
-use crate::replication::{LogCondition, ReadError, ReadinessError, ReplicatedNode};
+use crate::replication::{LogCondition, ReadError, ReplicatedNode};
 use crate::{BuildError, NodeId};
 
 /// The most clients that are served at the same time. Further clients wait.

@@ -270,14 +270,7 @@ impl AgreedPeers {
         if text != self.stored {
             self.set_agreed(peers());
             self.stored.clone_from(&text);
-            let unplaced = self
-                .directory
-                .entries
-                .iter()
-                .filter(|(_, it)| it.address.is_none());
-            for id in unplaced.map(|(id, _)| *id).collect::<Vec<_>>() {
-                self.directory.resolve(id);
-            }
+            self.directory.resolve_unplaced();
             self.store(text);
         }
     }

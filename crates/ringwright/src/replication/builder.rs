@@ -33,7 +33,7 @@ pub struct Replicated {
 }
 
 impl Builder {
-    /// Adds leaders, shards, replicas, and changes of the peers and the key while the cluster runs.
+    /// Adds leaders, shards, replicas, and changes of the key while the cluster runs.
     /// This needs the feature `replication`. **All nodes of a cluster must make the same choice.**
     ///
     /// Starting all [listed nodes](Builder::peers) with empty directories founds a cluster, with
@@ -43,10 +43,9 @@ impl Builder {
     /// the builder's list only says where to look for the other nodes. A majority of the voters has
     /// quorum.
     ///
-    /// With a [rule for quorum](Builder::quorum) or with resources, the builder's list stays fixed,
-    /// and the rule counts its nodes. To add or remove a node, change that list first, and then
-    /// call [`ReplicatedNode::add_peer`] or [`ReplicatedNode::remove_peer`], so that the voters
-    /// follow. **Leaders, shards and replicas need a majority under every rule.**
+    /// With a [rule for quorum](Builder::quorum) or with resources, only listed nodes can join, and
+    /// the rule counts them. [`ReplicatedNode::change_peers`] changes that list and the voters in
+    /// one call. **Leaders, shards and replicas need a majority under every rule.**
     pub fn replication(self) -> Builder<Replicated> {
         let kind = Replicated {
             previous_key: None,
@@ -163,6 +162,8 @@ impl Replicated {
                 "the node's data has {} bytes, and at most {DATA_MAX} are possible",
                 self.data.len()
             ))
+        } else if !starting.settings.witnesses.is_empty() {
+            Err("a cluster with replication can't have a `witness`: each voter has data".into())
         } else if self.previous_key.is_some() && starting.settings.is_clear {
             Err("the node has a key, but `clear_text` is set too".into())
         } else {
@@ -172,7 +173,7 @@ impl Replicated {
 
     async fn launch(self, mut starting: Starting) -> Result<ReplicatedNode, BuildError> {
         self.check(&starting).map_err(BuildError::Invalid)?;
-        let directory = starting.directory(false).await?;
+        let directory = starting.directory().await?;
         let (name, path) = (
             starting.settings.name.clone(),
             starting.settings.directory.clone(),
@@ -201,7 +202,7 @@ impl Replicated {
         let prepared =
             prepared.map_err(|error| store_error(path.clone().unwrap_or_default(), error))?;
         let mut peers = AgreedPeers::open(directory, previous, prepared.identity(), path).await;
-        let (node, handles) = starting.launch(&mut peers.directory, None).await?;
+        let (node, handles) = starting.launch(&mut peers.directory, None, true).await?;
         Ok(cluster::start(
             node,
             name,

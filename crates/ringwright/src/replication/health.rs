@@ -6,46 +6,17 @@ use std::time::Duration;
 use ringwright_node::unstable::coordination::{ClusterInput, View};
 use tokio::time::timeout;
 
-use crate::Ended;
 use crate::replication::ReplicatedNode;
 use crate::replication::replica::{NotReady, Remote, UnavailabilityReason, metrics};
+use crate::{Ended, ReadinessError};
 
 /// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by default.
 const MAJORITY_TIME: Duration = Duration::from_millis(800);
 
-/// Why a node shouldn't get clients now; see [`ReplicatedNode::readiness`].
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum ReadinessError {
-    /// The node has ended.
-    #[error("the node has ended: {0}")]
-    Ended(Ended),
-    /// The node is [drained](ReplicatedNode::drain).
-    #[error("the node is drained")]
-    Drained,
-    /// The program has [hung](crate::Builder::hang_timeout) for too long, and has lost any leaderships and shards.
-    #[error("the program hangs: its runtime is blocked, or `apply` or `read` doesn't return")]
-    Hung,
-    /// The cluster's own state, which has the peers, leaders and shards, isn't available on this node.
-    #[error("{0}")]
-    Cluster(NotReady),
-    /// This node has a new disk, and the replica with this name would lack a majority of its disks
-    /// without the earlier disk. The new disk gets no vote, so the earlier disk can still return.
-    #[error(
-        "replica {0} needs this node's earlier disk: start the node with that directory, or run `recover` on this node to give the disk up"
-    )]
-    NeedsEarlierDisk(String),
-    /// The replica with this name can't serve on this node.
-    #[error("replica {0}: {1}")]
-    Replica(String, NotReady),
-    /// The replica with this name has ended.
-    #[error("replica {0} has ended: {1}")]
-    ReplicaEnded(String, Ended),
-}
-
 impl ReplicatedNode {
     /// Checks whether this node can serve clients now: a majority answers it within 0.8 s, it isn't
-    /// drained, and each of its replicas has caught up, keeps up, and isn't known to be wrong. Use
+    /// drained, and each of its replicas has caught up, keeps up, and isn't known to be wrong. No
+    /// resource may have failed here, as for [`Node::readiness`](crate::Node::readiness). Use
     /// this for a load balancer's check, or for a readiness probe. Cancel safe.
     ///
     /// The check costs one round trip, and writes nothing. So a full disk only shows once a command has waited for it, for half of the
@@ -92,7 +63,7 @@ impl ReplicatedNode {
                 }
             }
         }
-        Ok(())
+        self.check_resources()
     }
 
     /// Returns the metrics of this node and all its replicas, in the text format of Prometheus. `docs/embedding/operating.md` lists them, and
@@ -107,24 +78,13 @@ impl ReplicatedNode {
             // A replica that has ended shows as not serving.
             readings.push(replica.reading(replica.status().await.unwrap_or_default()));
         }
-        let mut page = String::new();
-        for (name, help, value) in [
-            (
-                "ready",
-                "1 if this node can serve clients now.",
-                u8::from(is_ready),
-            ),
-            (
-                "drained",
-                "1 if this node is drained.",
-                view.is_drained.into(),
-            ),
-        ] {
-            let _ = writeln!(
-                page,
-                "# HELP ringwright_{name} {help}\n# TYPE ringwright_{name} gauge\nringwright_{name} {value}"
-            );
-        }
+        let mut page = self.metrics_page(is_ready);
+        let _ = writeln!(
+            page,
+            "# HELP ringwright_drained 1 if this node is drained.\n\
+             # TYPE ringwright_drained gauge\nringwright_drained {}",
+            u8::from(view.is_drained)
+        );
         page + &metrics::page(&readings)
     }
 

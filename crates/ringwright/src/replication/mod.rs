@@ -65,7 +65,6 @@ use crate::Builder;
 pub use builder::Replicated;
 pub use cluster::{Candidacy, Leader, Owner, OwnerGuard, Peers, Recovered, Shards, ShardsBuilder};
 pub use error::{Effect, Waiting};
-pub use health::ReadinessError;
 pub use node::ReplicatedNode;
 pub use refusals::{
     BootstrapRefusal, CampaignError, ClusterError, DataError, HandOverRefusal, InvalidName,

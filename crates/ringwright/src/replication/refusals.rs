@@ -73,10 +73,10 @@ pub enum PeerRefusal {
     /// The peer with this id already has the address.
     #[error("node {0} already has this address")]
     AddressTaken(NodeId),
-    /// This node has a fixed list of nodes, which lacks the node with this id. The list comes from
-    /// a builder with a [quorum](crate::Builder::quorum) or resources.
-    #[error("node {0} isn't in this node's fixed list of nodes: add it to `peers` first")]
-    NotInNodelist(NodeId),
+    /// The list of nodes can't be changed. Only a cluster with resources or a
+    /// [rule for quorum](crate::Builder::quorum) has this error.
+    #[error(transparent)]
+    List(crate::PeerChangeError),
     /// Without the node with this id, the [healthy voters](super::Status::healthy_voters) wouldn't
     /// be a majority.
     #[error("node {0} is needed: without it, too few voters would be running and ready")]

@@ -4,7 +4,7 @@ use std::io;
 use std::net::IpAddr;
 
 use ringwright_node::unstable::manager::resource::{Action, Lease, Outcome};
-use ringwright_runtime::Executor;
+use ringwright_runtime::{Executor, NodeHandle};
 use tokio::time::Instant;
 
 pub(super) use system::Addresses;
@@ -12,11 +12,11 @@ pub(super) use system::Addresses;
 #[cfg(all(target_os = "linux", feature = "floating-address"))]
 mod system {
     use ringwright_node::unstable::manager::resource::Renewal;
-    use ringwright_runtime::linux::Privileges;
     use ringwright_runtime::linux::address::{AddressExecutor, Expiry};
+    use ringwright_runtime::linux::{Privileges, follow, publish_unplugged};
     use ringwright_totem::NodeId;
 
-    use super::{Action, Executor, Instant, IpAddr, Lease, Outcome, io};
+    use super::{Action, Executor, Instant, IpAddr, Lease, NodeHandle, Outcome, io};
 
     /// Holds floating addresses. The default is for a node without any, and never calls the kernel.
     #[derive(Default)]
@@ -47,6 +47,18 @@ mod system {
                 expiry: Some(expiry),
                 hosts,
             })
+        }
+
+        pub(crate) fn is_open(&self) -> bool {
+            self.expiry.is_some()
+        }
+
+        /// Makes the addresses leave this node while their interfaces have no carrier.
+        pub(crate) async fn watch_interfaces(node: NodeHandle) {
+            match follow().await {
+                Ok(tables) => publish_unplugged(&node, &node.me().to_string(), tables).await,
+                Err(error) => tracing::error!("a pulled cable will move no address: {error}"),
+            }
         }
 
         /// Returns false if the kernel counts leases in whole seconds.
@@ -80,7 +92,7 @@ mod system {
 
 #[cfg(not(all(target_os = "linux", feature = "floating-address")))]
 mod system {
-    use super::{Action, Executor, Instant, IpAddr, Lease, Outcome, io};
+    use super::{Action, Executor, Instant, IpAddr, Lease, NodeHandle, Outcome, io};
 
     /// Stands in for the executor on a system without floating addresses.
     #[derive(Default)]
@@ -89,6 +101,15 @@ mod system {
     impl Addresses {
         pub(crate) fn open(_: Vec<IpAddr>) -> io::Result<Self> {
             Err(io::Error::other("this system isn't Linux"))
+        }
+
+        #[expect(clippy::unused_self, reason = "the answer varies on Linux")]
+        pub(crate) fn is_open(&self) -> bool {
+            false
+        }
+
+        pub(crate) fn watch_interfaces(_: NodeHandle) -> std::future::Ready<()> {
+            std::future::ready(())
         }
 
         #[expect(clippy::unused_self, reason = "the answer varies on Linux")]

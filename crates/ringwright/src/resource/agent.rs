@@ -26,7 +26,8 @@ pub trait Agent: Send + 'static {
 
     /// Stops the resource, and succeeds if it is stopped already. A stop follows every start, also a failed start and a lost lease.
     ///
-    /// In a planned move, the next node waits for this call. But the lease is no longer renewed, so the guard may become invalid meanwhile.
+    /// In a planned move, the next node waits for this call, and the guard stays valid until the
+    /// call has returned or timed out. So the resource can finish its requests.
     /// After a lost lease, the next node may have started before this call.
     ///
     /// # Errors
@@ -44,7 +45,7 @@ pub trait Agent: Send + 'static {
 }
 
 /// A call of one of an agent's methods.
-pub(super) enum Call {
+pub(crate) enum Call {
     /// [`Agent::start`].
     Start(ResourceGuard),
     /// [`Agent::stop`].
@@ -54,7 +55,7 @@ pub(super) enum Call {
 }
 
 /// [`Agent`] as a trait object.
-pub(super) trait DynAgent: Send {
+pub(crate) trait DynAgent: Send {
     /// Makes a call. Returns false if a monitor has found the resource stopped.
     fn call(&mut self, call: Call) -> BoxFuture<'_, Result<bool>>;
 }

@@ -2,8 +2,9 @@
 //! `resources`.
 //!
 //! Implement [`Agent`], and give it to [`Builder::resource`] on every node. [`Builder::constraint`] says where resources belong, and
-//! [`Builder::quorum`] which nodes may run them after a split. A running node has [`Node::watch_placement`], [`Node::why`] and
-//! [`Node::set_standby`].
+//! [`Builder::quorum`] which nodes may run them after a split. A running node has [`Node::watch_placement`], [`Node::why`],
+//! [`Node::set_standby`], [`Node::set_score`], [`Node::clean_up`], [`Node::add_resource`] and
+//! [`Node::withdraw_resource`].
 //!
 //! This program needs the feature `floating-address`. It runs on two hosts, and keeps a worker beside a floating address:
 //!
@@ -18,7 +19,7 @@
 //!
 //! | cluster | the resources run elsewhere after |
 //! |---|---|
-//! | three or more nodes, all resources leased | 0.5 s |
+//! | three or more nodes, or two and a witness, with only leased resources | 0.5 s |
 //! | two nodes and a tie breaker | 2.5 s |
 //! | two nodes that accept two holders | 7.5 s |
 //! | two nodes with fencing | 13 s, or 18 s if the first node is lost, and the time that fencing takes |
@@ -27,13 +28,13 @@
 //! [`Builder::token_timeout`] shortens the long times. [`Node::shutdown`] and [`Node::set_standby`]
 //! wait for no timer.
 //!
-//! Two things make a failover slower. After a node has stalled or been cut off, its leases grow for
+//! After a node has stalled or been cut off, its leases grow for
 //! about a minute, to at most 2 s more than in a patient ring, which is about 10 s for three nodes.
-//! And a member that declares no resources at all confirms no leases, so with such a third node a
-//! failover takes about 9 s. Give that node the same resources, with a location of
-//! `-Score::INFINITY`.
 //!
-//! If a cluster starts while a node is missing, the first resources start after about 15 s. The missing node may hold leases of which the
+//! If the holder is lost within a few seconds after another node's start, the failover can take
+//! 15 s, because the new process knows nothing about the holder's lease yet.
+//!
+//! If a cluster starts while a node other than a witness is missing, the first resources start after about 15 s. The missing node may hold leases of which the
 //! others know nothing, so they wait for the longest possible lease.
 
 mod address;
@@ -42,22 +43,21 @@ mod guard;
 mod runner;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::{fmt, io};
 
-use ringwright_map::VecMap;
-use ringwright_node::unstable::manager::Settings;
-use ringwright_node::unstable::{Declaration, Supervisor, explain};
+use ringwright_node::Input;
+use ringwright_node::unstable::{Agreement, Declaration, Supervisor, explain};
 #[doc(inline)]
-pub use ringwright_node::{Constraint, Explanation, Placement, Resource, Score};
-use ringwright_runtime::observer::ResourceChange;
+pub use ringwright_node::{Constraint, Explanation, Failure, Placement, Resource, Score};
 use ringwright_runtime::{Launch, StartError, Store, host, watch};
-use ringwright_totem::{Config, NodeId};
-use tokio::sync::{Mutex, mpsc, oneshot};
+use ringwright_totem::NodeId;
+use tokio::sync::{Mutex, oneshot};
+use tokio::task::JoinSet;
+use tracing::Instrument;
 
-use crate::address::ParsedAddress;
-use crate::{Builder, Ended, Node, Quorum};
+use crate::{Builder, CallError, Ended, InputError, Node};
 use address::Addresses;
 pub use agent::{Agent, Result};
 use agent::{FenceCallback, SharedAgent};
@@ -83,56 +83,42 @@ impl fmt::Debug for Declared {
 }
 
 impl Declared {
-    /// Checks the declaration and the host. The agents will run on the current runtime. Returns `None` if there are no resources.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.declaration.is_empty()
+    }
+
+    /// Checks the declaration and the host. The agents will run on `runtime`.
     pub(crate) async fn prepare(
         &self,
         cluster: &str,
-        me: u32,
-        places: &VecMap<u32, ParsedAddress>,
-        quorum: Option<Quorum>,
-    ) -> Result<Option<Prepared>, String> {
-        if self.declaration.is_empty() {
-            return Ok(None);
-        }
-        let ip = |place: &ParsedAddress| match place {
-            ParsedAddress::Fixed(address) => Some(address.ip()),
-            ParsedAddress::Named(..) => None,
-        };
-        let peers: Vec<(u32, Option<IpAddr>)> =
-            places.iter().map(|(id, place)| (*id, ip(place))).collect();
-        let mut supervisor = Supervisor::new(me, &peers, quorum, &self.declaration)?;
+        agreement: &Agreement,
+        runtime: &tokio::runtime::Handle,
+    ) -> Result<Prepared, String> {
+        let mut supervisor = Supervisor::new(agreement, self.declaration.clone())?;
+        // A witness has dropped the builder's resources.
+        let mut own = self.clone();
+        own.declaration = supervisor.declaration().clone();
         let mut addresses = Addresses::default();
-        if self.agents.len() < self.declaration.resources.len() && host::simulated().is_none() {
+        let list = agreement.peer_list();
+        if own.declaration.addresses().next().is_some() && host::simulated().is_none() {
             supervisor.leave_addresses_to_caller();
-            let hosts = peers.iter().filter_map(|(_, ip)| *ip).collect();
+            let ip = |text: &String| Some(text.parse::<SocketAddr>().ok()?.ip());
+            let hosts = list
+                .peers
+                .values()
+                .filter_map(|it| ip(it.address.as_ref()?));
+            let hosts = hosts.collect();
             addresses = host::on_disk(|| Addresses::open(hosts))
                 .await
                 .flatten()
                 .map_err(|why| format!("no floating address is possible: {why}"))?;
         }
-        self.tell_observer(cluster, quorum);
-        let runner = Runner::new(NodeId(me), self);
-        Ok(Some(Prepared {
+        let _entered = runtime.enter();
+        Ok(Prepared {
+            runner: Runner::new(agreement.me(), cluster, list.quorum, &own),
             supervisor,
-            runner,
             addresses,
-        }))
-    }
-
-    /// Tells a search which resources it has to check.
-    fn tell_observer(&self, cluster: &str, quorum: Option<Quorum>) {
-        // `wait_for_all` doesn't change who may run resources.
-        let accepts_two_holders = quorum.map(|rule| rule.wait_for_all(true))
-            == Some(Quorum::two_node_accepting_two_holders().wait_for_all(true));
-        for resource in &self.declaration.resources {
-            let change = ResourceChange::Declared {
-                cluster,
-                is_leased: resource.is_leased(),
-                accepts_two_holders,
-                fails_over_slowly: accepts_two_holders || self.declaration.can_fence,
-            };
-            runner::tell(resource.name(), change);
-        }
+        })
     }
 }
 
@@ -147,33 +133,40 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Prepares an event loop with a resource manager.
-    pub(crate) fn launch(
+    /// Adds the resources to an event loop, and starts that loop with `start`. `tasks` gets the
+    /// task that watches the interfaces of floating addresses.
+    pub(crate) fn start(
         self,
-        config: Config,
-        mut store: impl Store,
-    ) -> Result<(Launch, mpsc::Sender<Message>), StartError> {
-        // The file has corosync's format, without a checksum. All peers would adopt its number, of which fencing tokens only hold 32 bits.
-        if store.load().map_err(StartError::Store)?.ring_seq > u64::from(u32::MAX / 2) {
-            let why = format!(
-                "ringid_{} has an implausible number: move that file away, and start while the other nodes run",
-                config.me()
-            );
-            return Err(StartError::Store(io::Error::new(
-                io::ErrorKind::InvalidData,
-                why,
-            )));
-        }
+        launch: Launch,
+        start: impl FnOnce(Launch) -> Result<Node, StartError>,
+        tasks: &mut JoinSet<()>,
+    ) -> Result<Node, StartError> {
         // The settings have no secret for revocations. A kernel that confirms a revocation has only silenced its addresses, but the other
         // nodes would then stop waiting for the guards of this process too.
-        let settings = Settings::default()
+        let settings = (self.supervisor.manager_settings())
             .with_unix_at_zero(host::since_1970().as_secs())
             .with_exact_leases(self.addresses.are_exact());
-        let (handle, program) = (self.runner.sender.clone(), Box::new(self.runner));
-        let launch =
-            Launch::with_resources(config, host::unique(), store, settings, self.addresses)?;
-        Ok((launch.with_program(self.supervisor, program), handle))
+        let (runner, has_addresses) = (Some(self.runner.sender.clone()), self.addresses.is_open());
+        let program = Box::new(self.runner);
+        let node = start(launch.with_program(self.supervisor, settings, self.addresses, program))?;
+        if has_addresses {
+            tasks.spawn(Addresses::watch_interfaces(node.runtime.clone()).in_current_span());
+        }
+        Ok(Node { runner, ..node })
     }
+}
+
+/// Refuses a ring sequence that is too high for fencing tokens, which only hold 32 bits of it. Its
+/// file has corosync's format, without a checksum, and all peers would adopt its number.
+pub(crate) fn check_ring_sequence(me: NodeId, store: &mut impl Store) -> Result<(), StartError> {
+    if store.load().map_err(StartError::Store)?.ring_seq <= u64::from(u32::MAX / 2) {
+        return Ok(());
+    }
+    let why = format!(
+        "ringid_{me} has an implausible number: move that file away, and start while the other nodes run"
+    );
+    let error = io::Error::new(io::ErrorKind::InvalidData, why);
+    Err(StartError::Store(error))
 }
 
 impl<K> Builder<K> {
@@ -198,7 +191,8 @@ impl<K> Builder<K> {
     /// [`Builder::start`] fails unless the process runs on Linux, with `CAP_NET_ADMIN` and `CAP_NET_RAW`. It creates `nf_tables` tables
     /// called `ringwright`, so only one such node or daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
     ///
-    /// A host without a carrier takes nothing over, even if it has quorum. A start fails while another host answers for the address, and is
+    /// If the address's interface has had no carrier for 2 s, the address moves, unless it can run
+    /// nowhere else. A host without a carrier takes nothing over, even if it has quorum. A start fails while another host answers for the address, and is
     /// retried after growing pauses. Errors may name parameters of Pacemaker's `IPaddr2`, which only the daemon can set.
     ///
     /// Under `ringwright-turmoil`, on any system, the sockets of its module `net` reach the holder.
@@ -270,17 +264,116 @@ impl Node {
     /// The call needs no quorum. It also returns when another call reverses it. If the future is dropped, the request may stay in force.
     ///
     /// # Errors
-    /// If the node has ended. On a node without resources, the call does nothing, and never fails.
+    /// If the node has ended.
     pub async fn set_standby(&self, is_on: bool) -> Result<(), Ended> {
         // A node without resources has nothing to move.
-        let Some(queue) = &self.standby else {
-            return Ok(());
+        let result = self.ask_runner(|reply| Message::Standby(is_on, reply));
+        result.await.map(drop)
+    }
+
+    /// Adds a resource to this node's declaration, with constraints that name it. The agent runs on
+    /// the caller's runtime. The call returns before the resource has started, and the resource
+    /// only runs on nodes that add it too. It lasts until this node restarts.
+    ///
+    /// If the future is dropped, the resource is added completely or not at all.
+    ///
+    /// # Errors
+    /// [`InputError::Invalid`] for what [`Builder::start`] would refuse, and on a witness.
+    /// [`InputError::NoResources`] on a node with replication that was started without resources
+    /// and without a rule for quorum.
+    pub async fn add_resource(
+        &self,
+        resource: Resource,
+        agent: impl Agent,
+        constraints: impl IntoIterator<Item = Constraint>,
+    ) -> Result<(), CallError<InputError>> {
+        let (constraints, agent) = (Vec::from_iter(constraints), Arc::new(Mutex::new(agent)));
+        let runtime = tokio::runtime::Handle::current();
+        let declared = Box::new((resource, constraints));
+        let result = self.ask_runner(|reply| Message::Add(declared, agent, runtime, reply));
+        let result = result.await?.unwrap_or(Err(InputError::NoResources));
+        result.map_err(CallError::Refused)
+    }
+
+    /// Takes a resource out of this node's declaration, with all constraints that name it. If it
+    /// runs here, it moves to a node that still declares it. The call returns once the resource has
+    /// stopped here, and then drops its agent.
+    ///
+    /// If the future is dropped, the resource is withdrawn completely or not at all.
+    ///
+    /// # Errors
+    /// [`InputError::Invalid`] if this node doesn't declare the resource.
+    pub async fn withdraw_resource(&self, name: &str) -> Result<(), CallError<InputError>> {
+        let result = self.ask_runner(|reply| Message::Withdraw(name.into(), reply));
+        let result = result.await?.unwrap_or(Err(InputError::NoResources));
+        result.map_err(CallError::Refused)
+    }
+
+    /// Sets a present node's score for a resource, until that node leaves or restarts. The score is
+    /// added to those of the constraints and to the stickiness, and the call returns at once.
+    ///
+    /// ```no_run
+    /// use ringwright::resource::Score;
+    ///
+    /// # async fn run(node: ringwright::Node, lag: i32) -> ringwright::resource::Result {
+    /// node.set_score("database", node.me(), Score(-lag)).await?; // the copy that lags least wins
+    /// node.set_score("database", 2, Score::INFINITY).await?; // moves it to node 2 by hand
+    /// node.set_score("database", 2, Score(0)).await?; // takes that back
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// The score only ranks the nodes. Unlike in Pacemaker, a resource whose scores are all
+    /// negative still runs, and only `-Score::INFINITY` bans it from a node. Cancel safe.
+    ///
+    /// # Errors
+    /// [`InputError::Invalid`] for an unknown resource or a score out of range, and
+    /// [`InputError::UnknownNode`] for an absent node.
+    pub async fn set_score(
+        &self,
+        resource: &str,
+        node: impl Into<NodeId>,
+        score: Score,
+    ) -> Result<(), CallError<InputError>> {
+        let (name, node) = (resource.to_owned(), node.into());
+        let result = self.call(move |core, now| {
+            let resource = &name;
+            core.handle_input(
+                now,
+                Input::Score {
+                    resource,
+                    node,
+                    score,
+                },
+            )
+        });
+        result.await?.map_err(CallError::Refused)
+    }
+
+    /// Forgets a resource's [failures](Placement::failures) on all present nodes, so that it may
+    /// return to them at once. Call it after a repair. It returns at once. Cancel safe.
+    ///
+    /// # Errors
+    /// [`InputError::Invalid`] for an unknown resource, and [`InputError::NoQuorum`].
+    pub async fn clean_up(&self, resource: &str) -> Result<(), CallError<InputError>> {
+        let name = resource.to_owned();
+        let result = self.call(move |core, now| core.handle_input(now, Input::Cleanup(&name)));
+        result.await?.map_err(CallError::Refused)
+    }
+
+    /// Sends a message to the runner, and waits for its answer; `None` if there is no runner.
+    async fn ask_runner<T>(
+        &self,
+        message: impl FnOnce(oneshot::Sender<T>) -> Message,
+    ) -> Result<Option<T>, Ended> {
+        let Some(queue) = &self.runner else {
+            return Ok(None);
         };
         let (reply, answer) = oneshot::channel();
         // If the event loop is gone, so is the sender of the answer.
-        let _ = queue.send(Message::Standby(is_on, reply)).await;
+        let _ = queue.send(message(reply)).await;
         match answer.await {
-            Ok(()) => Ok(()),
+            Ok(answer) => Ok(Some(answer)),
             Err(_) => Err(self.ended().await),
         }
     }

@@ -7,14 +7,18 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ringwright_node::{Event, Input, Instant, Node, Outcome, Output, Task, TaskId};
+use ringwright_node::{
+    Constraint, Event, Input, InputError, Instant, Node, Outcome, Output, Quorum, Resource, Task,
+    TaskId,
+};
 use ringwright_runtime::clock::Clock;
 use ringwright_runtime::observer::ResourceChange as Change;
 use ringwright_runtime::{BoxFuture, Program, host, observer};
 use ringwright_totem::NodeId;
+use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
-use tracing::{error, warn};
+use tracing::warn;
 
 use super::Declared;
 use super::agent::{Call, FenceCallback, Result, SharedAgent};
@@ -29,7 +33,13 @@ pub(crate) enum Message {
     Done(TaskId, Outcome),
     /// The program begins or ends standby, and waits for the answer.
     Standby(bool, oneshot::Sender<()>),
+    /// The program adds a resource with its constraints, whose agent is to run on this runtime.
+    Add(Box<(Resource, Vec<Constraint>)>, SharedAgent, Handle, Reply),
+    /// The program withdraws the resource with this name, and waits until it has stopped.
+    Withdraw(String, Reply),
 }
+
+type Reply = oneshot::Sender<Result<(), InputError>>;
 
 /// A call of an agent, with the id and the timeout of its task.
 type Order = (TaskId, Call, Duration);
@@ -45,7 +55,11 @@ pub(super) struct Runner {
     /// The program's function for fencing.
     fence: Option<FenceCallback>,
     /// The program's runtime.
-    runtime: tokio::runtime::Handle,
+    runtime: Handle,
+    /// The cluster's name, whether it can fence, and its rule for quorum, which a search has to know.
+    cluster: (String, bool, Quorum),
+    /// The withdrawn resources that may still run, each with the caller that waits for its stop.
+    withdrawn: Vec<(String, Reply)>,
     /// The leases that haven't been ended, by the resource's name.
     leases: BTreeMap<String, Arc<Lease>>,
     /// True while the node is on standby, and has stopped all its resources.
@@ -62,7 +76,7 @@ pub(super) struct Runner {
 
 impl Runner {
     /// Starts a task for each agent on the current runtime.
-    pub(super) fn new(me: NodeId, declared: &Declared) -> Self {
+    pub(super) fn new(me: NodeId, cluster: &str, quorum: Quorum, declared: &Declared) -> Self {
         let mut simulated_addresses = BTreeMap::new();
         if let Some(machine) = host::simulated() {
             for (name, address) in declared.declaration.addresses() {
@@ -71,23 +85,53 @@ impl Runner {
             }
         }
         let (sender, messages) = mpsc::channel(MESSAGES_MAX);
-        let start = |(name, agent): (String, SharedAgent)| {
-            let (queue, orders) = mpsc::unbounded_channel();
-            host::spawn(serve(name.clone(), agent, orders, sender.clone()));
-            (name, queue)
-        };
-        Self {
+        let mut runner = Self {
             me,
             is_on_standby: false,
-            agents: declared.agents.clone().into_iter().map(start).collect(),
+            agents: BTreeMap::new(),
             simulated_addresses,
             fence: declared.fence.clone(),
-            runtime: tokio::runtime::Handle::current(),
+            runtime: Handle::current(),
+            cluster: (cluster.into(), declared.declaration.can_fence, quorum),
+            withdrawn: Vec::new(),
             leases: BTreeMap::new(),
             callers: Vec::new(),
             sender,
             messages,
             received: None,
+        };
+        for resource in &declared.declaration.resources {
+            runner.add(resource, declared.agents.get(resource.name()).cloned());
+        }
+        runner
+    }
+
+    /// Starts the task of a resource's agent on the current runtime. An address has no agent.
+    fn add(&mut self, resource: &Resource, agent: Option<SharedAgent>) {
+        let (name, (cluster, can_fence, quorum)) = (resource.name(), &self.cluster);
+        let accepts_two_holders = *quorum == Quorum::two_node_accepting_two_holders();
+        let declared = Change::Declared {
+            cluster,
+            is_leased: resource.is_leased(),
+            accepts_two_holders,
+            fails_over_slowly: accepts_two_holders || *can_fence,
+        };
+        tell(name, declared);
+        if let Some(agent) = agent {
+            let (queue, orders) = mpsc::unbounded_channel();
+            host::spawn(serve(name.into(), agent, orders, self.sender.clone()));
+            self.agents.insert(name.into(), queue);
+        }
+    }
+
+    /// Drops the agents of the withdrawn resources that have stopped, and answers their callers.
+    fn finish_withdrawals(&mut self, node: &Node) {
+        let has_stopped = |(name, _): &mut (String, Reply)| !node.may_run(name);
+        for (name, reply) in self.withdrawn.extract_if(.., has_stopped) {
+            self.agents.remove(&name);
+            tell(&name, Change::Withdrawn);
+            // The caller may be gone.
+            let _ = reply.send(Ok(()));
         }
     }
 
@@ -102,6 +146,24 @@ impl Runner {
                     .expect("the node has resources");
                 self.answer_callers(!is_on);
                 self.callers.push((is_on, reply));
+            }
+            Message::Add(declared, agent, runtime, reply) => {
+                self.finish_withdrawals(node);
+                let (resource, constraints) = *declared;
+                let input = Input::Declare(resource.clone(), constraints);
+                let result = node.handle_input(clock.now(), input);
+                if result.is_ok() {
+                    let _entered = runtime.enter();
+                    self.add(&resource, Some(agent));
+                }
+                // The caller may be gone.
+                let _ = reply.send(result);
+            }
+            Message::Withdraw(name, reply) => {
+                match node.handle_input(clock.now(), Input::Withdraw(&name)) {
+                    Ok(()) => self.withdrawn.push((name, reply)),
+                    refusal => drop(reply.send(refusal)),
+                }
             }
         }
     }
@@ -239,6 +301,7 @@ impl Program for Runner {
             .or_else(|| self.messages.try_recv().ok())
         else {
             self.answer_callers(self.is_on_standby);
+            self.finish_withdrawals(node);
             return false;
         };
         self.on_message(clock, message, node);
@@ -253,7 +316,7 @@ impl Program for Runner {
                 self.is_on_standby = placement.standby.contains(&self.me);
                 observer::tell(observer::Event::Standby(self.is_on_standby));
             }
-            Output::Event(Event::Diagnostic(line)) => error!("{line}"),
+            Output::Event(Event::Peers(list)) => self.cluster.2 = list.quorum,
             _ => {}
         }
     }
@@ -272,7 +335,7 @@ impl Drop for Runner {
 }
 
 /// Tells a search how a resource has changed.
-pub(super) fn tell(resource: &str, change: Change<'_>) {
+fn tell(resource: &str, change: Change<'_>) {
     observer::tell(observer::Event::Resource(resource, change));
 }
 

@@ -9,7 +9,7 @@ use ringwright_node::{Node, Output, Transmit};
 use ringwright_totem::{self as totem, Event, NodeId, Target, group};
 use tokio::task::yield_now;
 use tokio::time;
-use tracing::warn;
+use tracing::{error, info, warn};
 
 use super::Driver;
 use crate::feed::NodeEvent;
@@ -62,14 +62,14 @@ impl<T: Transport> Driver<T> {
                 Output::Ping(peer) => self.ping(peer),
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
                 Output::Run { .. } | Output::Lease { .. } | Output::Event(_) => {
-                    if let (Output::Event(event), Some(node)) = (&output, &self.node) {
-                        self.news.publish(node.stack().config().me().0, event);
+                    if let Output::Event(event) = &output {
+                        self.on_promised_event(event);
                     }
                     if let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut()) {
                         program.on_output(self.clock, output, node);
                     }
                 }
-                Output::Store(_) => unreachable!("the loop keeps corosync's files instead"),
+                Output::Store(bytes) => self.peer_file.begin(bytes),
             }
         }
         if self.is_sending() {
@@ -210,6 +210,25 @@ impl<T: Transport> Driver<T> {
                 self.record_host_event(|| HostEvent::NotSent(error.to_string()));
                 self.unsent_logged = Some(now);
             }
+        }
+    }
+
+    /// Shows an event to the handles, and logs the events that have no other line in the log.
+    fn on_promised_event(&mut self, event: &ringwright_node::Event) {
+        use ringwright_node::DiagnosticKind as Kind;
+
+        match event {
+            ringwright_node::Event::Peers(list) => info!("{list}"),
+            ringwright_node::Event::Diagnostic(line) => match line.kind {
+                Kind::Removed => self.reason = Some(Ended::Removed),
+                Kind::ListOverridden | Kind::DeclarationsDiffer => info!("{line}"),
+                Kind::Unsatisfiable | Kind::Dropped => warn!("{line}"),
+                _ => error!("{line}"),
+            },
+            _ => {}
+        }
+        if let Some(node) = &self.node {
+            self.news.publish(node.stack().config().me().0, event);
         }
     }
 

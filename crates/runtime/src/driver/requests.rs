@@ -80,6 +80,12 @@ impl<T: Transport> Driver<T> {
     pub(super) fn on_control(&mut self, control: Option<Control>) -> Result<(), Ended> {
         match control {
             Some(Control::Query(query)) => query(self.node.as_ref().map(Node::stack)),
+            Some(Control::Act(act)) => {
+                if let Some(node) = &mut self.node {
+                    act(node, self.clock.now());
+                }
+            }
+            Some(Control::ReconfigureLinks(knet)) => self.reconfigure_links(*knet),
             Some(Control::Until(condition)) => self.conditions.push(condition),
             Some(Control::Call(call, reply)) => {
                 let answer = self.feed(call);

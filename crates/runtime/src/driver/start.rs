@@ -106,14 +106,29 @@ impl Launch {
         Ok(launch)
     }
 
-    /// Gives the node's resources to a program's `supervisor`, whose tasks `program` runs.
+    /// Adds a resource manager for the program's own resources, whose configuration isn't stored.
+    /// `executor` holds the floating addresses.
     #[cfg(feature = "resources")]
     pub fn with_program(
         mut self,
         supervisor: ringwright_node::unstable::Supervisor,
+        settings: ringwright_node::unstable::manager::Settings,
+        executor: impl crate::Executor,
         program: Box<dyn Program>,
     ) -> Self {
         (self.setup.supervisor, self.program) = (Some(supervisor), Some(program));
+        self.setup.resources = Some(settings);
+        self.resources = Some(Box::new(crate::resources::Resources::new(executor)));
+        self
+    }
+
+    /// Lets the node agree with its peers on the list of nodes, which it keeps in the store's
+    /// directory; see [`peer_file`](crate::peer_file). `None` leaves the list to the caller.
+    pub fn with_agreement(
+        mut self,
+        agreement: Option<ringwright_node::unstable::Agreement>,
+    ) -> Self {
+        self.setup.agreement = agreement.map(Box::new);
         self
     }
 
@@ -196,7 +211,7 @@ impl<T: Transport> Driver<T> {
             clock,
             outbox,
             feed: feed.source(),
-            directory,
+            directory: directory.clone(),
             ended,
         };
         let driver = Self {
@@ -239,6 +254,7 @@ impl<T: Transport> Driver<T> {
             news,
             resources,
             program,
+            peer_file: super::peer_file::PeerFileWriter::new(directory),
             reason: None,
             journal,
         };

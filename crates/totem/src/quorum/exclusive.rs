@@ -29,6 +29,13 @@ pub struct Exclusivity {
     pub device: Option<DeviceTimes>,
     /// Why votequorum may find two sides quorate for good; `None` if it can't.
     pub split: Option<Split>,
+    /// See [`Options::witnesses`].
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub witnesses: Vec<NodeId>,
+    /// True if the members agree on each change of the nodelist, and only remove a node once its
+    /// leases have ended; see [`Options::counts_own_list`].
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub has_agreed_list: bool,
 }
 
 /// How late the vote of corosync-qdevice may be. Source: corosync-qdevice and -qnetd 3.0.3.
@@ -196,6 +203,8 @@ impl Options {
             tie_breaker,
             device,
             split: split.or(moves.then_some(Split::MovingTieBreaker)),
+            witnesses: self.witnesses.clone(),
+            has_agreed_list: self.counts_own_list,
         }
     }
 

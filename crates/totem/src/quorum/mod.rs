@@ -206,6 +206,10 @@ impl Votequorum {
             let known = self.nodes.keys().copied();
             self.removed = known.filter(|id| !is_listed(id)).collect();
         }
+        if options.counts_own_list {
+            self.replace_options(options);
+            return &self.notices;
+        }
         let own = Evaluation {
             me: self.me,
             options,
@@ -296,6 +300,21 @@ impl Votequorum {
         &self.notices
     }
 
+    /// Counts by these options from now on, whatever the other members expect. Unlike in a reload,
+    /// the tie breaker may change too.
+    fn replace_options(&mut self, options: &Options) {
+        self.settings = Settings::in_force(options);
+        let expected = options.nodes.iter().map(|(_, votes)| votes).sum();
+        for node in self.nodes.values_mut() {
+            node.expected = expected;
+        }
+        self.barrier = expected;
+        if self.settings.wait_for_all == 0 {
+            self.set_waiting(false);
+        }
+        self.recalculate(true, false);
+    }
+
     /// Applies this node's configured votes and expected votes, which is the last step of reading the options.
     fn apply_votes(&mut self, own: OwnVotes) {
         let us = self.us_mut();
@@ -314,9 +333,11 @@ impl Votequorum {
     }
 
     fn members(&self) -> impl Iterator<Item = (NodeId, &Node)> {
+        // corosync counts the vote of a removed node until that node has left the ring.
+        let has_no_vote = |id| self.settings.counts_own_list && self.removed.contains(id);
         self.nodes
             .iter()
-            .filter(|(_, node)| node.is_member())
+            .filter(move |(id, node)| node.is_member() && !has_no_vote(*id))
             .map(|(id, node)| (*id, node))
     }
 

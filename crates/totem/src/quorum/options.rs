@@ -34,10 +34,14 @@ pub struct Options {
     pub last_man_standing_window: Option<u32>,
     /// `quorum.device`, if its `model` is a non-empty string.
     pub device: Option<DeviceOptions>,
-    /// True if the node never adopts the expected votes of a quorate peer, which may have an older
-    /// nodelist. corosync has no such option. Embedded nodes set it, as they can't reload a list.
+    /// True if the node only counts by these options: it adopts no expected votes from a peer,
+    /// which may have an older nodelist, and a reconfiguration replaces all options. corosync has
+    /// no such option. Embedded nodes set it, as they agree on their nodelist themselves.
     #[cfg_attr(feature = "snapshot", serde(default))]
     pub counts_own_list: bool,
+    /// The listed nodes that vote, but never run a resource. corosync has no such option.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    pub witnesses: Vec<NodeId>,
 }
 
 impl Options {

@@ -67,6 +67,7 @@ fn any_options() -> impl Strategy<Value = Options> {
     )
         .prop_map(|(votes, first, second, device)| Options {
             counts_own_list: false,
+            witnesses: Vec::new(),
             nodes: votes.0,
             expected_votes: votes.1,
             votes: votes.2,

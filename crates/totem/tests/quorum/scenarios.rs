@@ -77,6 +77,7 @@ fn options(json: &Value) -> Options {
     );
     Options {
         counts_own_list: false,
+        witnesses: Vec::new(),
         nodes: list(&json["nodes"], |node| {
             (id(&node["id"]), number(&node["votes"]).unwrap_or(1))
         }),

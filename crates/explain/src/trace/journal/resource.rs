@@ -55,6 +55,8 @@ fn describe_change(change: &Change) -> String {
             None => format!("remove {name} from node {node}"),
         },
         Change::Fail { resource, node } => format!("declare {resource} failed on node {node}"),
+        Change::Introduce(node) => format!("note that the new node {node} holds nothing"),
+        Change::Forget(node) => format!("forget the removed node {node}"),
         Change::ConfirmFenced { node } => format!("confirm that node {node} is off"),
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ringwright_node::unstable::Secret;
 use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, ReplicaId, View};
-use ringwright_replica::cluster::{self as registry, Command, PeerChange};
+use ringwright_replica::cluster::{self as registry, Command};
 use ringwright_replica::{Voters, node_ids};
 use ringwright_runtime::watch;
 use ringwright_totem::NodeId;
@@ -17,13 +17,13 @@ use tokio::time::{Instant, timeout};
 
 use super::DATA_MAX;
 use super::view::Peers;
-use crate::Ended;
 use crate::address::Address;
 use crate::replication::error::Waiting;
 use crate::replication::replica::TIMEOUT;
 use crate::replication::{
     BootstrapRefusal, ClusterError, DataError, KeyError, PeerRefusal, ReplicatedNode,
 };
+use crate::{CallError, Ended, PeerChange};
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -109,7 +109,8 @@ impl ReplicatedNode {
     }
 
     /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated and stored, and applies to the quorum,
-    /// leaders, shards and replicas alike. It doesn't change a [rule for quorum](crate::Builder::quorum), or where resources may run.
+    /// leaders, shards and replicas alike. With a rule for quorum or with resources, the terms of
+    /// [`PeerChange`] apply too, and a peer's address can't be changed.
     ///
     /// Start the new node before or after this call, with all peers in its list. It only gets its
     /// vote once it runs, so a wrong address can't cost the cluster its majority. If the node is
@@ -126,7 +127,7 @@ impl ReplicatedNode {
     /// # Errors
     ///
     /// [`PeerRefusal::InvalidPeer`] if the address is invalid or has the wrong IP version;
-    /// [`PeerRefusal::AddressTaken`]; [`PeerRefusal::NotInNodelist`]; [`PeerRefusal::Outgrown`] if
+    /// [`PeerRefusal::AddressTaken`]; [`PeerRefusal::List`]; [`PeerRefusal::Outgrown`] if
     /// nodes that could found a cluster by themselves would no longer be a majority.
     /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters
     /// don't confirm the change within 5 s, or if the replicas haven't applied it after a minute.
@@ -136,10 +137,64 @@ impl ReplicatedNode {
         address: impl Into<Address>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
         let id = id.into();
-        let place = address
-            .into()
-            .of_peer(id.0)
-            .map_err(PeerRefusal::InvalidPeer)?;
+        let place = address.into().of_peer(id.0);
+        let place = place.map_err(PeerRefusal::InvalidPeer)?;
+        self.change_peers(PeerChange::add(id, place)).await
+    }
+
+    /// Like [`Node::change_peers`](crate::Node::change_peers), and the voters of leaders, shards
+    /// and replicas follow, as in [`add_peer`](Self::add_peer) and
+    /// [`remove_peer`](Self::remove_peer). Use this method to name a rule for quorum, or a second
+    /// link. If the call fails or its future is dropped, repeat it: the list may have changed
+    /// without the voters.
+    ///
+    /// # Errors
+    /// As those methods. A witness is refused, and so is a replacement, which needs
+    /// [`replace_peer`](Self::replace_peer).
+    pub async fn change_peers(&self, change: PeerChange) -> Result<(), ClusterError<PeerRefusal>> {
+        let (has_list, removed) = (self.peers().is_some(), change.removed());
+        let added = change.added().map(|(id, peer)| (id, peer.clone()));
+        let refusal = match &added {
+            Some(_) if removed.is_some() => Some("with replication, call `replace_peer`"),
+            Some((_, peer)) if peer.is_witness => Some("with replication, there is no witness"),
+            _ if !has_list && change.named_quorum().is_some() => {
+                Some("only a cluster that was started with a rule for quorum can change that rule")
+            }
+            _ => None,
+        };
+        if let Some(why) = refusal {
+            return Err(PeerRefusal::InvalidPeer(why.into()).into());
+        }
+        // A voter's data have to move while it still has its links, so the list comes second.
+        if let Some(id) = removed {
+            if has_list {
+                let checked = change.clone();
+                let checked = self.call(move |node, _| node.check_peer_change(&checked));
+                checked.await?.map_err(PeerRefusal::List)?;
+            }
+            self.remove_voter(id).await?;
+        }
+        if has_list {
+            self.change_list(change)
+                .await
+                .map_err(|error| match error {
+                    CallError::Refused(why) => ClusterError::Refused(PeerRefusal::List(why)),
+                    CallError::Ended(why) => why.into(),
+                })?;
+        }
+        match added {
+            Some((id, peer)) => self.add_voter(id, peer.address.unwrap_or_default()).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn add_voter(
+        &self,
+        id: NodeId,
+        address: String,
+    ) -> Result<(), ClusterError<PeerRefusal>> {
+        let place = Address::from(address).of_peer(id.0);
+        let place = place.map_err(PeerRefusal::InvalidPeer)?;
         let peers = self.published.members.borrow().addresses.clone();
         for other in peers
             .values()
@@ -149,16 +204,7 @@ impl ReplicatedNode {
                 .check_same_ip_version(&place)
                 .map_err(PeerRefusal::InvalidPeer)?;
         }
-        // The query would fail before the event loop has bound its socket.
-        self.runtime
-            .until(|_| true)
-            .await
-            .map_err(Ended::of_request)?;
-        let lacks_node = self.runtime.query(move |core| !core.config().admits(id));
-        if lacks_node.await.map_err(Ended::of_request)? {
-            return Err(PeerRefusal::NotInNodelist(id).into());
-        }
-        self.change_peers(PeerChange::Add(id.0, place.to_string()))
+        self.commit_peers(registry::PeerChange::Add(id.0, place.to_string()))
             .await?;
         let is_done = |it: &Peers| {
             it.voters.contains(&id)
@@ -174,7 +220,8 @@ impl ReplicatedNode {
     /// The call waits until the remaining voters have every replica that this node has declared.
     ///
     /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
-    /// key](ReplicatedNode::change_key) to lock it out.
+    /// key](ReplicatedNode::change_key) to lock it out. With a rule for quorum or with resources,
+    /// the node ends instead.
     ///
     /// If the future is dropped or times out, the peer is removed completely or not at all, and
     /// never after a later change of the peers. The call may be repeated.
@@ -189,8 +236,12 @@ impl ReplicatedNode {
         &self,
         id: impl Into<NodeId>,
     ) -> Result<(), ClusterError<PeerRefusal>> {
-        let id = id.into();
-        self.change_peers(PeerChange::Remove(id.0)).await?;
+        self.change_peers(PeerChange::remove(id)).await
+    }
+
+    async fn remove_voter(&self, id: NodeId) -> Result<(), ClusterError<PeerRefusal>> {
+        self.commit_peers(registry::PeerChange::Remove(id.0))
+            .await?;
         self.await_change(id, false, |members, view| {
             members.has_majority
                 && !members.addresses.contains_key(&id)
@@ -200,16 +251,16 @@ impl ReplicatedNode {
     }
 
     /// Commits a change of the peers, bound to the state on which it was checked.
-    pub(super) async fn change_peers(
+    pub(super) async fn commit_peers(
         &self,
-        change: PeerChange,
+        change: registry::PeerChange,
     ) -> Result<(), ClusterError<PeerRefusal>> {
         let (cluster, deadline) = (&self.cluster, Instant::now() + TIMEOUT);
         loop {
             let barrier = cluster.registry.barrier().await;
             barrier?;
             let view = self.view().await?;
-            if let PeerChange::Remove(id) = change {
+            if let registry::PeerChange::Remove(id) = change {
                 self.check_removal(NodeId(id), &view).await?;
             }
             let (seen, change) = (view.registry.peer_changes(), change.clone());

@@ -225,10 +225,7 @@ impl Publisher {
         if let Some(name) = view.replica_needing_earlier_disk(self.me)
             && self.view.borrow().replica_needing_earlier_disk(self.me) != Some(name)
         {
-            warn!(
-                "{}",
-                crate::replication::ReadinessError::NeedsEarlierDisk(name.into())
-            );
+            warn!("{}", crate::ReadinessError::NeedsEarlierDisk(name.into()));
         }
     }
 

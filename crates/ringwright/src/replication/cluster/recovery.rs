@@ -36,7 +36,7 @@ impl ReplicatedNode {
     ///   present, or from its [backup](crate::replication::replica::ReplicaBuilder::restore) if no
     ///   node has a log. It begins a new [epoch](crate::replication::replica::Status::epoch).
     /// * A replica that isn't declared stops waiting for the disks of absent nodes, and for this
-    ///   node's [earlier disk](crate::replication::ReadinessError::NeedsEarlierDisk). Its files are
+    ///   node's [earlier disk](crate::ReadinessError::NeedsEarlierDisk). Its files are
     ///   kept.
     ///
     /// A cluster whose directories were all copied or moved needs this call too.
@@ -153,7 +153,7 @@ impl ReplicatedNode {
         if !absent.is_empty() {
             // Earlier steps may have taken effect, so a change of the peers that comes between is
             // no refusal of the whole call.
-            let result = self.change_peers(PeerChange::GiveUpDisks(absent)).await;
+            let result = self.commit_peers(PeerChange::GiveUpDisks(absent)).await;
             result.map_err(|error| {
                 error.map_refusal(|_| ClusterError::Unknown(Waiting::default()))
             })?;

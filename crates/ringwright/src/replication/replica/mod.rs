@@ -124,7 +124,7 @@ impl ReplicatedNode {
     /// Declare each replica once, right after the node's start, and on every node. It has the
     /// cluster's voters, and runs until the node ends. If a later release no longer declares it,
     /// its files are kept, and the cluster [keeps the
-    /// disks](crate::replication::ReadinessError::NeedsEarlierDisk) that it needs.
+    /// disks](crate::ReadinessError::NeedsEarlierDisk) that it needs.
     ///
     /// ```
     /// use ringwright::replication::StateMachine;

@@ -276,6 +276,7 @@ impl From<RawConfig> for Options {
             two_node: raw.two_node,
             two_node_semantics: TwoNode::Corosync,
             counts_own_list: false,
+            witnesses: Vec::new(),
             wait_for_all: raw.wait_for_all,
             auto_tie_breaker: raw.auto_tie_breaker,
             auto_tie_breaker_node: raw.auto_tie_breaker_node,

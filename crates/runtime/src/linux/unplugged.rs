@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use ringwright_node::unstable::manager::resource::Operation;
 use ringwright_node::unstable::manager::{Change, Manager, UNPLUGGED};
-use ringwright_runtime::NodeHandle;
-use ringwright_runtime::linux::Interfaces;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
+
+use super::Interfaces;
+use crate::NodeHandle;
 
 /// The time for which a change must last before it is published. It is also the time between attempts while the cluster can't accept
 /// changes.
@@ -58,8 +59,9 @@ async fn forget_failed_starts(node: &NodeHandle, name: &str) {
     }
 }
 
-/// Keeps this node's attribute up to date. Returns when the kernel reports no more changes.
-pub(crate) async fn publish(
+/// Tells the cluster which interfaces of the node called `name` are down or unplugged, so that
+/// floating addresses move away from them. Returns when the kernel reports no more changes.
+pub async fn publish_unplugged(
     node: &NodeHandle,
     name: &str,
     mut interfaces: watch::Receiver<Interfaces>,
@@ -118,10 +120,10 @@ pub(crate) async fn publish(
 mod tests {
     use std::io;
 
+    use crate::linux::{Carrier, Link};
+    use crate::{Batch, Launch, MemoryStore, NoExecutor, Socket, Transport};
     use bytes::Bytes;
     use ringwright_node::unstable::manager::Settings;
-    use ringwright_runtime::linux::{Carrier, Link};
-    use ringwright_runtime::{Batch, Launch, MemoryStore, NoExecutor, Socket, Transport};
     use ringwright_totem::{Config, LinkHint, NodeEntry, Target};
 
     use super::*;
@@ -166,8 +168,8 @@ mod tests {
         let node = Launch::with_resources(config, 1, store, Settings::default(), NoExecutor)
             .and_then(|launch| {
                 launch
-                    .on(ringwright_runtime::NodeThread::of_caller())
-                    .start(ringwright_runtime::Network::Udp(Nowhere), address)
+                    .on(crate::NodeThread::of_caller())
+                    .start(crate::Network::Udp(Nowhere), address)
             })
             .unwrap();
         node.until(ringwright_node::unstable::Stack::is_quorate)
@@ -185,7 +187,7 @@ mod tests {
         });
         let _ = timeout(
             Duration::from_secs(seconds),
-            publish(&node, "n1", interfaces),
+            publish_unplugged(&node, "n1", interfaces),
         )
         .await;
         let reported = node.query(|node| {
