@@ -18,6 +18,7 @@ mod journal;
 mod knet;
 mod monitoring;
 mod neighbours;
+mod pair;
 mod programs;
 mod promotion;
 mod quorum;

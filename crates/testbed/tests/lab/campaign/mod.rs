@@ -13,7 +13,7 @@
 mod cluster;
 mod commands;
 mod device;
-mod watch;
+pub(crate) mod watch;
 
 use std::str::FromStr;
 use std::sync::atomic::Ordering;
@@ -49,7 +49,7 @@ pub(crate) fn wait(limit: Duration, mut holds: impl FnMut() -> bool) -> bool {
 }
 
 /// Stops the threads beside the test, also after a panic.
-struct Running<'a>(&'a Watch);
+pub(crate) struct Running<'a>(pub(crate) &'a Watch);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {

@@ -38,8 +38,8 @@ type Mac = [u8; 6];
 
 /// The observations of the threads beside a test.
 #[derive(Default)]
-pub(super) struct Watch {
-    pub(super) is_over: AtomicBool,
+pub(crate) struct Watch {
+    pub(crate) is_over: AtomicBool,
     pub(super) probes: AtomicU64,
     owners: Mutex<BTreeMap<IpAddr, Vec<usize>>>,
     longest_gap: Mutex<Duration>,
@@ -55,7 +55,7 @@ struct Sightings {
 }
 
 /// Gives the bridge and all hosts the addresses that probes need.
-pub(super) fn prepare(lab: &Lab) {
+pub(crate) fn prepare(lab: &Lab) {
     lab.ip(
         HUB,
         &format!("address add {}/24 dev br0", IpAddr::from(ME4)),
@@ -92,7 +92,7 @@ impl Watch {
         self.failures.lock().unwrap().insert(what);
     }
 
-    pub(super) fn take_failures(&self) -> Vec<String> {
+    pub(crate) fn take_failures(&self) -> Vec<String> {
         std::mem::take(&mut *self.failures.lock().unwrap())
             .into_iter()
             .collect()
@@ -104,7 +104,7 @@ impl Watch {
     }
 
     /// Returns the hosts that have answered for an address just now.
-    pub(super) fn owners(&self, ip: IpAddr) -> Vec<usize> {
+    pub(crate) fn owners(&self, ip: IpAddr) -> Vec<usize> {
         self.owners
             .lock()
             .unwrap()
@@ -114,7 +114,7 @@ impl Watch {
     }
 
     /// Probes until the watch is over.
-    pub(super) fn probe(&self, lab: &Lab, addresses: &[IpAddr]) {
+    pub(crate) fn probe(&self, lab: &Lab, addresses: &[IpAddr]) {
         hurry();
         let hosts: BTreeMap<Mac, usize> = lab
             .hosts()
