@@ -206,6 +206,47 @@ fn the_checks_of_quorum_run_by_themselves() {
 }
 
 #[test]
+fn the_checks_of_quorum_allow_a_handover_and_a_witness() {
+    let pair = Cluster::from_builder(["a", "b"], |_, node| {
+        with_worker(node, Resource::leased).quorum(Quorum::tie_breaker(1))
+    });
+    let mut cluster = serving(pair);
+    cluster.stop("a");
+    cluster.wait_until(9 * SECOND, |now| now.rings() == [["b"]]);
+    cluster.cut("a", "b");
+    cluster.start("a");
+    cluster.run_for(20 * SECOND);
+    assert_eq!([cluster.quorate(), cluster.holders("worker")], [["b"]; 2]);
+    cluster.heal();
+    cluster.wait_until(30 * SECOND, |now| now.holders("worker") == ["a"]);
+    cluster.power_off("b");
+    cluster.wait_until(30 * SECOND, |now| now.rings() == [["a"]]);
+    cluster.wait_until(SECOND, |now| now.quorate() == ["a"]);
+
+    let with_witness = |_, node: Builder| with_worker(node.witness(3), Resource::leased);
+    let mut cluster = serving(Cluster::from_builder(ALL, with_witness));
+    cluster.isolate(["a"]);
+    cluster.wait_until(20 * SECOND, |now| {
+        now.quorate() == ["b", "c"] && now.holders("worker") == ["b"]
+    });
+}
+
+#[test]
+fn the_checks_of_quorum_find_two_tie_breakers_in_a_pair() {
+    let report = panic_of(|| {
+        // Without directories, the nodes don't wait for each other.
+        let selfish = |me, _| {
+            let node = ringwright::Node::builder(me).peers([(1, "a:9000"), (2, "b:9000")]);
+            node.key([1; 32]).quorum(Quorum::tie_breaker(me))
+        };
+        let mut cluster = Cluster::from_builder(["a", "b"], selfish).start().unwrap();
+        cluster.cut("a", "b");
+        cluster.run_for(5 * SECOND);
+    });
+    assert!(report.contains("must not have quorum alone"), "{report}");
+}
+
+#[test]
 fn a_start_just_after_a_stop_restarts_the_node() {
     for builder in [embedded(), daemons()] {
         let mut cluster = serving(builder);

@@ -159,8 +159,16 @@ catalogue! {
     /// for each boot.
     SecondProcess => "the new process on {host} runs beside the old one",
     /// The last two hosts are removed from the list of members, and later added again. Each time, the other hosts are restarted one
-    /// after the other. With fewer than five hosts, only the last host is removed.
+    /// after the other. With fewer than five hosts, only the last host is removed. This suits
+    /// programs with replication; for other programs, see [`PEER_CHANGES`](Self::PEER_CHANGES).
     Resize => "the cluster shrinks and grows again, by rolling restarts",
+    /// The host's node is removed from the list of nodes, while it runs or after a power failure.
+    /// Two remaining nodes get a tie breaker. Later, the host is added again with an empty disk.
+    /// Half of the witnesses return as ordinary nodes.
+    RemovedNode => "the node on {host} is removed, and later added again",
+    /// The host's node is replaced, while it runs or after a power failure. Its successor has an
+    /// empty disk on the same host, the next port, and an id that is higher by 100.
+    ReplacedNode => "the node on {host} is replaced by a node with a new id",
     /// The host is replaced by a machine from a clone of the whole cluster.
     #[doc(hidden)]
     Cloned => "a machine of a cloned cluster replaces {host}",
@@ -233,6 +241,10 @@ impl FaultKind {
         Self::Twin,
         Self::Neighbour,
     ];
+
+    /// Changes of the list of nodes in a program without replication, whose hosts call `operate`
+    /// and `new_node`. They need at least three nodes, and disks that keep their data.
+    pub const PEER_CHANGES: &[Self] = &[Self::RemovedNode, Self::ReplacedNode];
 
     /// Returns the name on command lines, such as `one-way-cut`.
     #[doc(hidden)]
@@ -310,7 +322,7 @@ impl FaultKind {
         let hits_all = matches!(
             self,
             K::Blackout | K::Resize | K::Upgrade | K::UnreliableNetwork
-        );
+        ) || K::PEER_CHANGES.contains(&self);
         !hits_pair && !hits_all && !K::PARTIAL_CUTS.contains(&self)
     }
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use ringwright_runtime::observer::{self, Observer, ResourceChange};
 use tracing::Level;
 
+use crate::operator::Operator;
 use crate::resources::Resources;
 use crate::system::System;
 use crate::timeline::{Entry, Event, Item};
@@ -94,6 +95,8 @@ pub(crate) struct Recorder {
     pub(crate) panic_of_test: Option<String>,
     /// What the cluster has done.
     pub(crate) work: Work,
+    /// The changes of the list of nodes.
+    pub(crate) operator: Operator,
     /// The host that has last won each item.
     pub(crate) owners: BTreeMap<Item, Arc<str>>,
     /// The triggers that the schedule hasn't taken yet, with their hosts.
@@ -207,7 +210,7 @@ impl Recorder {
         }
     }
 
-    fn fail(&mut self, text: String) {
+    pub(crate) fn fail(&mut self, text: String) {
         let now = self.now();
         self.failure.get_or_insert((now, text));
     }

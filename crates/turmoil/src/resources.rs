@@ -58,6 +58,8 @@ pub(crate) struct Resource {
     hosts: BTreeMap<Arc<str>, Instance>,
     /// The host on which it has last started; `None` if it has never started.
     pub(crate) last_host: Option<Arc<str>>,
+    /// True if it was first declared after another resource had started, as by an upgrade.
+    pub(crate) is_added: bool,
     /// The host and the reason of the last failed start or monitor.
     last_failure: Option<String>,
     /// True if a host has begun to hold it since the last check.
@@ -122,7 +124,10 @@ impl Resources {
         name: &str,
         change: Change<'_>,
     ) -> bool {
+        let is_added = !self.declared.contains_key(name)
+            && self.declared.values().any(|it| it.last_host.is_some());
         let resource = self.declared.entry(name.into()).or_default();
+        resource.is_added |= is_added;
         let instance = resource.hosts.entry(host.clone()).or_default();
         match change {
             Change::Declared {

@@ -4,6 +4,7 @@ mod billing;
 mod faults;
 mod first_start;
 mod guide;
+mod peers;
 mod resources;
 mod sockets;
 mod tcp;

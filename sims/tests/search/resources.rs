@@ -27,7 +27,7 @@ pub(super) struct Worker {
 }
 
 impl Worker {
-    fn breaking_at(time: Duration) -> Self {
+    pub(super) fn breaking_at(time: Duration) -> Self {
         Self {
             breaks_at: Some(time),
             ..Self::default()

@@ -88,7 +88,7 @@ struct Host {
     system: System,
     /// Whether the machine has power, and what is to become of its node.
     state: HostState,
-    /// The quorum options of a node from a builder, once it has started.
+    /// The latest quorum options of a node from a builder, once it has started.
     quorum: Option<quorum::Options>,
 }
 
@@ -205,12 +205,15 @@ impl Cluster {
     /// Notes the quorum options and the resources that the builders have given their nodes.
     fn follow_embedded_nodes(&mut self) {
         for (id, host) in &mut self.hosts {
-            if let (None, Some(node)) = (&host.quorum, self.world.node(*id)) {
+            if let Some(node) = self.world.node(*id)
+                && host.quorum.as_ref() != node.config().quorum()
+            {
                 let (name, me) = (&host.name, node.config().me());
                 assert!(me == *id, "{name} is node {id}, but has a builder of {me}");
                 host.quorum = node.config().quorum().cloned();
             }
         }
+        self.check_pair();
         self.recorder.check_resources();
         for name in self.recorder.work.resources.declared.keys() {
             if !self.holders.contains_key(name) {

@@ -103,6 +103,35 @@ impl Cluster {
         !records.is_empty()
     }
 
+    /// Returns true for two nodes from a builder. Their rule changes at their first meeting, and
+    /// with each handover.
+    fn is_embedded_pair(&self) -> bool {
+        let mut options = self.hosts.values().filter_map(|host| host.quorum.as_ref());
+        self.hosts.len() == 2 && options.all(|it| it.nodes.len() == 2)
+    }
+
+    /// Checks that a node of a pair only has quorum alone if its present rule allows that, and that
+    /// both nodes only have quorum alone under `two_node`.
+    pub(super) fn check_pair(&mut self) {
+        if self.recorder.failure.is_some() || !self.is_embedded_pair() {
+            return;
+        }
+        let is_alone = |id: NodeId| {
+            let status = self.world.status(id);
+            status.is_some_and(|it| it.quorate && it.members == [id])
+        };
+        let alone = self.hosts.iter().filter(|(id, _)| is_alone(**id));
+        let alone: Vec<_> = alone.collect();
+        let offender = alone.iter().find(|(id, host)| {
+            host.quorum.as_ref().is_some_and(|options| {
+                let breaks_tie = options.exclusivity().basis(&[**id]).is_some();
+                options.two_node == 0 && !(breaks_tie && alone.len() == 1)
+            })
+        });
+        let text = offender.map(|(_, host)| format!("{} must not have quorum alone", host.name));
+        self.recorder.failure = text.map(|text| (self.elapsed(), text));
+    }
+
     /// Returns the first guarantee that the run has broken.
     fn find_violation(&self) -> Option<String> {
         if let Some((time, text)) = &self.recorder.failure {
@@ -113,6 +142,8 @@ impl Cluster {
             // Quorum is judged by the first node's options, so different options fail the check.
             let mut hosts = self.hosts.values();
             settings.quorum = hosts.find_map(|host| host.quorum.clone())?;
+            // `check_pair` has judged a pair's verdicts, as the other checkers know only one rule.
+            settings.quorum.two_node |= u8::from(self.is_embedded_pair());
         }
         let verdict = check::safety(self.world.history(), &settings);
         verdict.err().map(|violation| violation.to_string())

@@ -17,12 +17,13 @@ pub(super) const BUSY_WAIT: Duration = Duration::from_millis(40);
 const FORGETTING_TURN: Duration = Duration::from_millis(317);
 
 /// All kinds that a search can cause.
-pub(super) const SUPPORTED: [&[FaultKind]; 5] = [
+pub(super) const SUPPORTED: [&[FaultKind]; 6] = [
     FaultKind::USUAL,
     FaultKind::PARTIAL_CUTS,
     FaultKind::DAMAGE,
     FaultKind::OPERATORS,
     FaultKind::REPLACEMENTS,
+    FaultKind::PEER_CHANGES,
 ];
 
 /// The kinds that need a spare machine for each host.

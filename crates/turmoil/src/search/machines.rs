@@ -15,6 +15,7 @@ use super::schedule::Schedule;
 use super::switch::Order;
 use crate::disk::Files;
 use crate::hosts::SimHosts;
+use crate::operator::Step;
 use crate::pause::Pause;
 use crate::recorder::{self, note};
 use crate::timeline::Event;
@@ -80,6 +81,8 @@ pub(super) struct Machines<'a> {
     power: Vec<Power>,
     /// Until when the power switch keeps each machine off, in the same order.
     pub(super) fenced_until: Vec<Duration>,
+    /// The machine that stays off until the operator sets it up again.
+    retired: Option<usize>,
     /// What was on the disks before the first fault.
     backups: BTreeMap<String, Files>,
     /// Puts a removed disk back.
@@ -102,6 +105,7 @@ impl<'a> Machines<'a> {
             changes: BTreeSet::new(),
             power,
             fenced_until: vec![Duration::ZERO; list.machines],
+            retired: None,
             backups,
             old_disk: None,
         }
@@ -148,9 +152,12 @@ impl<'a> Machines<'a> {
                 }
             }
         }
+        self.follow_operator(sim);
         while let Some(at) = self.changes.first().copied().filter(|at| *at <= now) {
             self.changes.pop_first();
-            for fault in self.faults.iter().filter(|it| it.time.end == at) {
+            // A change of peers takes as long as the cluster needs.
+            let is_over = |it: &&Fault| it.time.end == at && !K::PEER_CHANGES.contains(&it.kind);
+            for fault in self.faults.iter().filter(is_over) {
                 note("", Event::Fault(format!("OVER: {}", fault.describe())));
             }
             self.replace_machine(sim, at);
@@ -168,6 +175,24 @@ impl<'a> Machines<'a> {
                 self.power.get(host as usize - 1) == Some(&Power::Off)
             });
             self.change_conditions(sim, at, schedule, tick);
+        }
+    }
+
+    /// Takes the operator's next step, if that step is due.
+    fn follow_operator(&mut self, sim: &mut Sim<'_>) {
+        let now = sim.elapsed();
+        let step = recorder::with(|it| it.operator.take_step(now)).flatten();
+        let Some((name, step @ (Step::SwitchOff | Step::SetUp(..)))) = step else {
+            return;
+        };
+        let place = self.list.number(&name).expect("a peer is a host") as usize - 1;
+        self.switch(sim, place, Power::Off);
+        self.changes.insert(now);
+        self.retired = Some(place);
+        if let Step::SetUp(id, _) = step {
+            note(&name, Event::Fault(format!("is set up anew as node {id}")));
+            self.inventory.hosts.disk(&name).restore(Files::default());
+            self.retired = None;
         }
     }
 
@@ -198,6 +223,7 @@ impl<'a> Machines<'a> {
             _ => false,
         };
         if at < self.fenced_until[place]
+            || self.retired == Some(place)
             || self.has_fault(at, name, OFF)
             || self.active_faults(at).any(switches_off)
         {

@@ -24,7 +24,8 @@ const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 const DELAY_MAX: Duration = Duration::from_secs(2);
 /// The most faults of a run.
 const FAULTS_MAX: u64 = 8;
-/// How many faults in a thousand are aimed. Resizes, upgrades and faults that lose data are never aimed.
+/// How many faults in a thousand are aimed. Resizes, upgrades, changes of peers and faults that
+/// lose data are never aimed.
 const AIMED_PERMILLE: u32 = 650;
 /// The time in which a successor takes over from an owner, and does some work.
 const FAILOVER_TIME: Duration = Duration::from_secs(5);
@@ -195,7 +196,8 @@ impl Schedule {
                     ..FaultGenerator::new(nodes, &forcing, due..due + PATIENCE, &lengths)
                 };
                 for drawn in generator.overlapping(rng, 1) {
-                    schedule.add(schedule.pending.len(), drawn, true);
+                    let last = schedule.pending.last();
+                    schedule.add(last.map_or(0, |it| it.fault.number + 1), drawn, true);
                 }
             }
         }
@@ -211,6 +213,11 @@ impl Schedule {
             drawn.kind,
             Rng::new(drawn.seed.rotate_left(32)),
         );
+        let changes_peers = K::PEER_CHANGES.contains(&kind);
+        // One node is no majority of a pair, so a pair can neither grow again nor replace a node.
+        if changes_peers && hosts.nodes < 3 {
+            return;
+        }
         let reach = match kind {
             K::CutFromCluster | K::CutFromOutside => hosts.nodes,
             _ if kind.cuts() || OF_NETWORK.contains(&kind) => hosts.regular,
@@ -230,6 +237,7 @@ impl Schedule {
         // The generator has chosen the hosts that may lose data.
         let may_aim = !kind.loses_data()
             && !matches!(kind, K::Resize | K::Upgrade)
+            && !changes_peers
             && !hosts.is_outside(drawn.host);
         let stage = if is_forcing || may_aim && rng.chance(AIMED_PERMILLE) {
             Stage::Unaimed

@@ -31,7 +31,7 @@ pub(super) fn cut(text: &str, lines: usize) -> String {
     if text.chars().count() <= most {
         wrap(&text)
     } else {
-        wrap(&String::from_iter(text.chars().take(most - 1).chain(['…'])))
+        wrap(&(text.chars().take(most - 1).collect::<String>() + "…"))
     }
 }
 

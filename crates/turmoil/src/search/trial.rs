@@ -37,7 +37,7 @@ const RECOVERY_PERIOD: Duration = Duration::from_secs(10);
 /// How long after the recovery period the resources may take to run again, and fencing to end.
 /// A node forgets a resource's failures after a minute, and a fencing may take another minute.
 const RESOURCE_PATIENCE: Duration = Duration::from_mins(3);
-/// The same for a resource that has never started in this run. That alone fails no seed.
+/// The same for a resource of the first start that has never run. That alone fails no seed.
 const FIRST_START_PATIENCE: Duration = Duration::from_secs(30);
 /// The kinds that are drawn twice as often. The many kinds of the network would crowd them out.
 const FAVOURED: [FaultKind; 5] = [
@@ -93,6 +93,23 @@ fn with_recorder<T>(act: impl FnOnce(&mut Recorder) -> T) -> T {
     recorder::with(act).expect("a trial stays on the thread of its run")
 }
 
+/// Returns true once the recovery period has passed, both after `end` and after the last change of
+/// peers.
+fn has_settled(now: Duration, end: Duration) -> turmoil::Result<bool> {
+    with_recorder(|Recorder { operator, .. }| {
+        let end = end.max(operator.last_step_at);
+        if now < end + RECOVERY_PERIOD {
+            return Ok(false);
+        }
+        match operator.obstacle() {
+            Some(why) if now >= end + RESOURCE_PATIENCE => {
+                Err(format!("the operator is stuck three minutes after the faults\n{why}").into())
+            }
+            obstacle => Ok(obstacle.is_none()),
+        }
+    })
+}
+
 /// Returns true once fencing has ended, and each resource has been seen on exactly one node. The
 /// first call fills `awaited` with its time, and with the resources that are still to be seen.
 fn has_recovered(
@@ -109,8 +126,9 @@ fn has_recovered(
         }
         let waited = now.saturating_sub(*since);
         awaited.retain(|name, _| {
-            let has_run = resources.declared[name].last_host.is_some();
-            misplaced.contains_key(name) && (has_run || waited < FIRST_START_PATIENCE)
+            let resource = &resources.declared[name];
+            let must_run = resource.last_host.is_some() || resource.is_added;
+            misplaced.contains_key(name) && (must_run || waited < FIRST_START_PATIENCE)
         });
         if waited < RESOURCE_PATIENCE {
             return Ok(awaited.is_empty() && !is_fencing);
@@ -313,7 +331,8 @@ impl Trial {
     ///
     /// Returns the first error of a host or a client, the first panic of a task, or the first difference between replicas. Also fails if
     /// a resource runs on two nodes, if a resource that has run doesn't run again within three
-    /// minutes, if fencing goes on for as long, or if it has been called before.
+    /// minutes, if fencing or a change of peers goes on for as long, or if it has been called
+    /// before.
     pub fn run(&mut self, sim: &mut Sim<'_>) -> turmoil::Result {
         if std::mem::replace(&mut self.has_run, true) {
             return Err(
@@ -432,7 +451,7 @@ impl Trial {
             if machines.is_stopping() {
                 schedule.end = schedule.end.max(now);
             }
-            if !self.step(sim)? || now < schedule.end + RECOVERY_PERIOD {
+            if !self.step(sim)? || !has_settled(now, schedule.end)? {
                 continue;
             }
             let is_fencing = switch.is_busy()
@@ -450,8 +469,16 @@ impl Trial {
             replace(&mut self.faults, &fault);
             machines.shorten(&fault);
         }
-        for fault in with_recorder(|it| schedule.take_due(now, self.tick, it)) {
-            with_recorder(|it| it.has_faults = true);
+        for mut fault in with_recorder(|it| schedule.take_due(now, self.tick, it)) {
+            with_recorder(|it| {
+                it.has_faults = true;
+                let details = (fault.length(), Rng::new(fault.drawn.seed));
+                if FaultKind::PEER_CHANGES.contains(&fault.kind)
+                    && let Err(why) = it.operator.plan(fault.kind, &mut fault.hosts[0], details)
+                {
+                    it.fail(why);
+                }
+            });
             self.faults.push(fault.clone());
             machines.begin(fault);
         }

@@ -90,8 +90,10 @@ fn list(docs: &Path, name: &str) -> Result<String> {
         };
         origin == name
             || !origin.starts_with("ringwright")
-            // A test of `ringwright` names this type by that crate, whose listing has it.
-            || word == "ringwright::builder::Builder"
+            // A test of `ringwright` names these types by that crate, whose listing has them.
+            || ["builder::Builder", "node::Node", "error::Ended"]
+                .iter()
+                .any(|it| word.strip_prefix("ringwright::") == Some(it))
             || foreign
                 .iter()
                 .any(|path| path[0] == origin && has_name(path))
