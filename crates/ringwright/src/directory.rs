@@ -206,10 +206,10 @@ impl PeerDirectory {
         self.list_changes = Some(node.news().peers.clone());
     }
 
-    /// Admits the listed nodes. A removed node keeps its link while it is among the `members`, so
+    /// Admits the listed nodes. A removed node keeps its link while the ring has `admitted` it, so
     /// that it can leave in good order.
-    pub(crate) fn set_list(&mut self, list: &PeerList, members: &BTreeSet<NodeId>) {
-        let is_kept = |id| list.peers.contains_key(&id) || members.contains(&id);
+    pub(crate) fn set_list(&mut self, list: &PeerList, admitted: &BTreeSet<NodeId>) {
+        let is_kept = |id| list.peers.contains_key(&id) || admitted.contains(&id);
         self.entries.retain(|id, _| is_kept(NodeId(*id)));
         for (id, peer) in list.peers.iter().filter(|(id, _)| id.0 != self.me) {
             let entry = self.entries.entry(id.0).or_insert_with(|| Entry::new(None));
@@ -373,7 +373,11 @@ impl PeerDirectory {
                 self.check_peers(node).await;
             }
             News::List(list) => {
-                self.set_list(&list, &node.news().members.borrow().present);
+                let admitted = node.query(|core| {
+                    let nodes = core.config().nodes().iter();
+                    nodes.map(|listed| listed.id).collect()
+                });
+                self.set_list(&list, &admitted.await.unwrap_or_default());
                 self.resolve_unplaced();
             }
             News::Resolved(id, found) => self.on_resolved(id, found),
