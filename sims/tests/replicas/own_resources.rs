@@ -406,14 +406,21 @@ fn two_accepted_holders_become_one_again_and_a_lone_start_waits_for_all() {
 }
 
 #[test]
-fn nodes_with_different_rules_for_quorum_agree_on_one_rule() {
+fn different_rules_for_quorum_are_not_stored_and_can_be_corrected() {
     let world = World::default();
     let mut lab = world.settle(2, |me| world.node(me, 2).quorum(Quorum::tie_breaker(me)));
-    let [first, second] = [1, 2].map(|id| lab.on(id, async |node| node.peers().unwrap().quorum));
-    assert_eq!(first, second);
+    let rules =
+        |lab: &mut Lab| [1, 2].map(|id| lab.on(id, async |node| node.peers().unwrap().quorum));
+    assert_eq!(rules(&mut lab), [1, 2].map(Quorum::tie_breaker));
+    lab.builders
+        .borrow_mut()
+        .insert(2, world.node(2, 2).quorum(Quorum::tie_breaker(1)));
+    lab.reboot(2);
+    lab.pass(Duration::from_secs(20));
+    assert_eq!(rules(&mut lab), [Quorum::tie_breaker(1); 2]);
     lab.sim.partition(name(1), name(2));
     lab.pass(Duration::from_secs(20));
-    assert_ne!(lab.is_quorate(1), lab.is_quorate(2));
+    assert_eq!([1, 2].map(|id| lab.is_quorate(id)), [true, false]);
     world.take_calls();
 }
 
