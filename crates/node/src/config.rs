@@ -50,7 +50,7 @@ pub struct Config {
     pub(crate) has_pings: bool,
     /// The resources and their constraints.
     #[cfg(feature = "resources")]
-    pub(crate) declaration: crate::resources::Declaration,
+    pub(crate) declaration: crate::declaration::Declaration,
 }
 
 impl Config {
@@ -79,7 +79,7 @@ impl Config {
             group: None,
             has_pings: false,
             #[cfg(feature = "resources")]
-            declaration: crate::resources::Declaration::default(),
+            declaration: crate::declaration::Declaration::default(),
         }
     }
 

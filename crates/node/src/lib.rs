@@ -31,6 +31,8 @@ extern crate std;
 mod config;
 #[cfg_attr(not(feature = "replication"), path = "no_coordination.rs")]
 mod coordination;
+#[cfg(feature = "resources")]
+mod declaration;
 mod direct;
 mod event;
 pub mod group;
@@ -51,6 +53,8 @@ mod stored;
 pub mod unstable;
 
 pub use config::Config;
+#[cfg(feature = "resources")]
+pub use declaration::{Constraint, Resource, Score};
 pub use event::{Diagnostic, DiagnosticKind, Event, LeaveReason, Members, Ring};
 #[cfg(feature = "resources")]
 pub use event::{Failure, Placement};
@@ -59,6 +63,6 @@ pub use node::Node;
 pub use peer_list::{Peer, PeerChange, PeerChangeError, PeerList};
 pub use quorum::Quorum;
 #[cfg(feature = "resources")]
-pub use resources::{Constraint, Explanation, Resource, Score};
+pub use resources::Explanation;
 #[doc(inline)]
 pub use ringwright_totem::{Instant, NodeId, RingId};

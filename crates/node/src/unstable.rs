@@ -5,6 +5,8 @@ use alloc::borrow::Cow;
 use ringwright_totem as totem;
 
 pub use crate::config::token_millis;
+#[cfg(feature = "resources")]
+pub use crate::declaration::{Declaration, floating_address};
 pub use crate::direct::Topic;
 pub use crate::group_conversion::{events as group_events, process as group_process};
 use crate::io::Output;
@@ -12,7 +14,7 @@ pub use crate::links::{LinkSettings, Links};
 pub use crate::node::{Setup, notable_diagnostic};
 pub use crate::peers::{Agreement, AgreementSettings};
 #[cfg(feature = "resources")]
-pub use crate::resources::{Declaration, Supervisor, explain, floating_address};
+pub use crate::resources::{Supervisor, explain};
 pub use crate::secret::Secret;
 pub use crate::stack::{Cmap, Contact, Effect, Member, MemberState, Request, Stack, manager};
 

@@ -9,7 +9,7 @@ use core::time::Duration;
 
 use ringwright_totem::Instant;
 
-use super::declaration::Resource;
+use crate::declaration::Resource;
 use crate::stack::manager;
 use crate::stack::manager::resource::{
     self as ocf, Action, AttemptId, Execution, ExitCode, Operation, Renewal,

@@ -9,8 +9,8 @@ use core::fmt;
 use ringwright_scheduler::{Cause, Change, Options, Reason, Verb, place};
 use ringwright_totem::NodeId;
 
-use super::declaration::FENCE_DEVICE;
 use super::union::{STANDBY, UNDECLARED};
+use crate::declaration::FENCE_DEVICE;
 use crate::event::{Failure, Placement};
 use crate::stack::manager::embedded::{AVOID, SCORE, WITNESS};
 use crate::stack::manager::resource::ExitCode;

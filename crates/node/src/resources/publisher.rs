@@ -9,12 +9,12 @@ use core::time::Duration;
 
 use ringwright_totem::NodeId;
 
-use super::declaration::Declaration;
 use super::hold_off::{HoldOff, Observation};
 use super::placement::{is_drained, members};
 use super::union::STANDBY;
 use super::union::{Contribution, DECLARATION, RUNS, Union};
 use crate::InputError;
+use crate::declaration::Declaration;
 use crate::event::{DiagnosticKind, Event};
 use crate::peer_list::PeerChangeError;
 use crate::peers::{Gate, Roster};

@@ -10,11 +10,11 @@ use core::time::Duration;
 
 use ringwright_totem::NodeId;
 
-use super::declaration::{Constraint, Declaration, Resource, Score};
 use super::local::{Effects, LocalResource, exit_status, undeclared};
 use super::placement::members;
 use super::publisher::{Listed, Publisher, ResourceGate};
 use super::union::RUNS;
+use crate::declaration::{Constraint, Declaration, Resource, Score};
 use crate::event::{DiagnosticKind, Placement};
 use crate::peers::Agreement;
 use crate::quorum::Rule;

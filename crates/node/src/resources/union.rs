@@ -21,7 +21,7 @@ use ringwright_scheduler::{Options, Verb, cib, place};
 use ringwright_totem::NodeId;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::declaration::{Constraint, Declaration, FENCE_DEVICE, Resource, Score};
+use crate::declaration::{Constraint, Declaration, FENCE_DEVICE, Resource, Score};
 use crate::peers::Roster;
 use crate::quorum;
 use crate::stack::manager::embedded::MARK;

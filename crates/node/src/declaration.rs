@@ -28,7 +28,7 @@ impl Score {
     /// not", which wins over "must".
     pub const INFINITY: Self = Self(INFINITY);
 
-    pub(super) fn check(self) -> Result<(), String> {
+    pub(crate) fn check(self) -> Result<(), String> {
         if (-INFINITY..=INFINITY).contains(&self.0) {
             return Ok(());
         }
@@ -55,7 +55,7 @@ impl fmt::Display for Score {
 }
 
 /// The id of the fence device that stands for the program's fencing.
-pub(super) const FENCE_DEVICE: &str = "ringwright-fencing";
+pub(crate) const FENCE_DEVICE: &str = "ringwright-fencing";
 /// The valid monitor intervals and timeouts.
 const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_hours(24);
 
@@ -75,19 +75,19 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 #[must_use]
 pub struct Resource {
     /// The resource's name, which is its id in the CIB.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// True if the resource obeys a lease.
-    pub(super) is_leased: bool,
+    pub(crate) is_leased: bool,
     /// For a floating address, the address as the program has written it.
-    pub(super) address: Option<String>,
+    pub(crate) address: Option<String>,
     /// See [`Resource::monitor_interval`].
     monitor_interval: Duration,
     /// See [`Resource::timeout`].
-    pub(super) timeout: Duration,
+    pub(crate) timeout: Duration,
     /// See [`Resource::stickiness`].
     stickiness: i32,
     /// See [`Resource::migration_threshold`].
-    pub(super) migration_threshold: u32,
+    pub(crate) migration_threshold: u32,
 }
 
 impl Resource {
@@ -158,7 +158,7 @@ impl Resource {
     }
 
     /// Returns the name of the resource's agent in the CIB. A resource whose kind changes so gets another agent, and is restarted.
-    pub(super) fn agent(&self) -> &'static str {
+    pub(crate) fn agent(&self) -> &'static str {
         match (&self.address, self.is_leased) {
             (Some(_), _) => "ocf:heartbeat:IPaddr2",
             (None, true) => "ocf:embedded:leased",
@@ -167,7 +167,7 @@ impl Resource {
     }
 
     /// Returns what two nodes have to agree on to run the resource for each other.
-    pub(super) fn kind(&self) -> String {
+    pub(crate) fn kind(&self) -> String {
         match (&self.address, self.is_leased) {
             (Some(address), _) => format!("address-{address}"),
             (None, true) => "leased".into(),
@@ -177,7 +177,7 @@ impl Resource {
 
     /// Returns the resource's line of a declaration, with those of the `constraints` whose subject
     /// it is. Their order doesn't matter.
-    pub(super) fn to_line(&self, constraints: &[Constraint]) -> String {
+    pub(crate) fn to_line(&self, constraints: &[Constraint]) -> String {
         let own = constraints.iter().filter(|it| it.subject() == self.name);
         let mut words: BTreeSet<_> = own
             .map(|constraint| match &constraint.0 {
@@ -200,7 +200,7 @@ impl Resource {
     }
 
     /// Reads a line of a member's declaration; `None` if it is invalid.
-    pub(super) fn from_line(line: &str) -> Option<(Self, Vec<Constraint>)> {
+    pub(crate) fn from_line(line: &str) -> Option<(Self, Vec<Constraint>)> {
         let mut words = line.split(' ');
         let (mut resource, mut constraints) = (Self::leased(words.next()?), Vec::new());
         for word in words {
@@ -262,7 +262,7 @@ impl Resource {
         }
     }
 
-    pub(super) fn primitive(&self, rule: Rule) -> Primitive {
+    pub(crate) fn primitive(&self, rule: Rule) -> Primitive {
         let [interval, timeout] =
             [self.monitor_interval, self.timeout].map(|it| format!("{}ms", it.as_millis()));
         let mut primitive = Primitive::new(&self.name, self.agent())
@@ -336,7 +336,7 @@ impl Constraint {
     }
 
     /// Returns the resource that this constraint places or delays.
-    pub(super) fn subject(&self) -> &str {
+    pub(crate) fn subject(&self) -> &str {
         match &self.0 {
             Kind::Location(resource, ..) | Kind::Colocation(resource, ..) => resource,
             Kind::Order(_, then) => then,
@@ -345,7 +345,7 @@ impl Constraint {
 
     /// Checks this constraint against the resources, the `earlier` constraints, and the nodes if
     /// they are given.
-    pub(super) fn check(
+    pub(crate) fn check(
         &self,
         resources: &BTreeSet<&str>,
         nodes: Option<&[u32]>,
@@ -388,7 +388,7 @@ impl Constraint {
     }
 
     /// Returns the two resources of a colocation or an order.
-    pub(super) fn edge(&self) -> Option<(&str, &str)> {
+    pub(crate) fn edge(&self) -> Option<(&str, &str)> {
         match &self.0 {
             Kind::Location(..) => None,
             Kind::Colocation(from, to, _) | Kind::Order(from, to) => Some((from, to)),
@@ -417,7 +417,7 @@ impl Constraint {
 
     /// Returns the constraint as in a CIB. Without influence, a colocation's dependent resource
     /// never makes its primary move.
-    pub(super) fn element(&self, has_influence: bool) -> cib::Constraint {
+    pub(crate) fn element(&self, has_influence: bool) -> cib::Constraint {
         match &self.0 {
             // With a rule, the configuration needn't list the node, which may come and go.
             Kind::Location(resource, node, score) => {
@@ -473,12 +473,12 @@ impl Declaration {
         self.resources.is_empty() && self.constraints.is_empty() && !self.can_fence
     }
 
-    pub(super) fn has(&self, name: &str) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
         self.resources.iter().any(|resource| resource.name == name)
     }
 
     /// Removes a resource, and the constraints that name it.
-    pub(super) fn remove(&mut self, name: &str) {
+    pub(crate) fn remove(&mut self, name: &str) {
         self.resources.retain(|resource| resource.name != name);
         self.constraints.retain(|constraint| {
             let (one, other) = constraint.edge().unwrap_or((constraint.subject(), ""));
@@ -487,7 +487,7 @@ impl Declaration {
     }
 
     /// Returns the nodes that location constraints name.
-    pub(super) fn located_nodes(&self) -> Vec<u32> {
+    pub(crate) fn located_nodes(&self) -> Vec<u32> {
         let node = |constraint: &Constraint| match constraint.0 {
             Kind::Location(_, node, _) => Some(node),
             _ => None,
@@ -496,7 +496,7 @@ impl Declaration {
     }
 
     /// Says why the resources can't run under a rule for quorum.
-    pub(super) fn check_rule(&self, rule: Rule) -> Result<(), String> {
+    pub(crate) fn check_rule(&self, rule: Rule) -> Result<(), String> {
         let unleased = self.resources.iter().find(|resource| !resource.is_leased);
         match (rule, self.can_fence, unleased) {
             _ if self.is_empty() => Ok(()),
@@ -515,7 +515,7 @@ impl Declaration {
         }
     }
 
-    pub(super) fn check(&self, nodes: &[u32], rule: Rule) -> Result<(), String> {
+    pub(crate) fn check(&self, nodes: &[u32], rule: Rule) -> Result<(), String> {
         self.check_rule(rule)?;
         let mut names = BTreeSet::new();
         for resource in &self.resources {
