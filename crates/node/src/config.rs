@@ -116,10 +116,11 @@ impl Config {
 
     /// Sets the content of corosync's file `authkey` as the key, so that the node can join a ring of corosync 3 nodes.
     ///
-    /// Their corosync.conf must list this node, and have `transport: knet` with the same links, `crypto_cipher: aes256`, `crypto_hash: sha256`,
-    /// no compression, and votequorum with one vote for each node. Give this node the same [`Config::token_timeout`] and
-    /// [`Config::quorum`]. The corosync nodes vote, and their programs can join the [group](Config::group), but they run none of this
-    /// node's resources. The list of nodes is then fixed, and can't have a witness.
+    /// Their corosync.conf must list this node, and have `transport: knet` with the same links,
+    /// `crypto_cipher: aes256`, `crypto_hash: sha256`, no compression, and votequorum with one vote
+    /// for each node. Give this node the same [`Config::token_timeout`] and [`Config::quorum`]. The
+    /// corosync nodes vote, and their programs can join the [group](Config::group), but they run
+    /// none of this node's resources. The list of nodes is then fixed, and can't have a witness.
     pub fn corosync_key(mut self, authkey: impl AsRef<[u8]>) -> Self {
         self.secret = Some(Secret::authkey(authkey.as_ref()));
         self.is_beside_corosync = true;

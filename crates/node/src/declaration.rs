@@ -61,16 +61,16 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 
 /// Something that the cluster keeps running on exactly one node, such as a worker. Source: Pacemaker's primitive.
 ///
-/// The cluster runs what its present members declare, and a resource only runs on nodes that declare
-/// it. If the members differ in a resource's settings or constraints, as during an upgrade, the
-/// declaration in force stays until its last node stops. A colocation or an order counts as a
+/// The cluster runs what its present members declare, and a resource only runs on nodes that
+/// declare it. If the members differ in a resource's settings or constraints, as during an upgrade,
+/// the declaration in force stays until its last node stops. A colocation or an order counts as a
 /// constraint of the resource that depends on the other.
 ///
 /// A resource whose monitor fails is restarted. It moves to another node after
 /// [several failures](Resource::migration_threshold), or after one failed start. It may return a
-/// minute later. Each time it fails there again, that pause becomes four times as long, up to a day,
-/// unless no other node can run it. If a leased resource has failed on every node that may run it,
-/// it is tried again after 2 s, and then after pauses that grow to a minute.
+/// minute later. Each time it fails there again, that pause becomes four times as long, up to a
+/// day, unless no other node can run it. If a leased resource has failed on every node that may run
+/// it, it is tried again after 2 s, and then after pauses that grow to a minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Resource {
@@ -175,7 +175,7 @@ impl Resource {
         }
     }
 
-    /// Returns the resource's line of a declaration, with those of the `constraints` whose subject
+    /// Returns the resource's line of a declaration, with all `constraints` whose subject
     /// it is. Their order doesn't matter.
     pub(crate) fn to_line(&self, constraints: &[Constraint]) -> String {
         let own = constraints.iter().filter(|it| it.subject() == self.name);

@@ -20,7 +20,8 @@ pub enum Event {
     Peers(PeerList),
     /// The answer to [`Input::ChangePeers`](crate::Input::ChangePeers).
     PeersChanged(Result<(), PeerChangeError>),
-    /// A resource has started, stopped or failed on some node, or the nodes on standby have changed.
+    /// A resource has started, stopped or failed on some node, or the nodes on standby have
+    /// changed.
     #[cfg(feature = "resources")]
     Placement(Placement),
     /// An event of the [process group](crate::Config::group).

@@ -52,7 +52,7 @@ pub enum Input<'a> {
     #[cfg(feature = "resources")]
     Withdraw(&'a str),
     /// Sets a present node's score for a resource, until that node leaves or restarts. The score
-    /// is added to those of the constraints. It only ranks the nodes: a resource whose scores are
+    /// is added to the constraints' scores. It only ranks the nodes: a resource whose scores are
     /// all negative still runs, and only `-Score::INFINITY` bans it from a node.
     #[cfg(feature = "resources")]
     Score {
@@ -90,8 +90,8 @@ pub enum Output {
     /// [`Node::new`](crate::Node::new) at the next start.
     ///
     /// There is only one such request at a time. Write on another thread, and retry after an error. The node holds back whatever must wait
-    /// for the write. It stores at its start, about once for each change of the members, and for each
-    /// step of a change of the peers.
+    /// for the write. It stores at its start, about once for each change of the members, and for
+    /// each step of a change of the peers.
     Store(Vec<u8>),
     /// Begin a task, and pass [`Input::Done`] when it has ended. Work that takes more than a few milliseconds belongs on another thread.
     ///
@@ -124,8 +124,8 @@ pub enum Output {
     Drain,
     /// News for the program, which needs no answer.
     Event(Event),
-    /// The node has left the ring, after [`Input::Shutdown`], its removal, or an order from a corosync node. All leases have ended. This is the last
-    /// output.
+    /// The node has left the ring, after [`Input::Shutdown`], its removal, or an order from a
+    /// corosync node. All leases have ended. This is the last output.
     Left,
     /// An output for ringwright's own daemon and simulators. A node from
     /// [`Node::new`](crate::Node::new) returns none.
@@ -223,7 +223,8 @@ pub enum InputError {
     /// The message has this many bytes, which is more than 1 MiB.
     #[error("the message has {0} bytes, and at most 1 MiB is possible")]
     TooLong(usize),
-    /// Too many messages or orders wait to be sent, or the node waits for [`Input::Stored`]. Try again after the next event of the group.
+    /// Too many messages or orders wait to be sent, or the node waits for [`Input::Stored`]. Try
+    /// again after the next event of the group.
     #[error("the node can't take a message now")]
     Busy,
     /// The node is leaving, and sends no more messages. Once it has left, it refuses all other
@@ -250,7 +251,8 @@ pub enum StartError {
         "the stored state is damaged: move it away, and start without it while the other nodes run"
     )]
     Damaged,
-    /// The stored state is intact, but has this version of the format, which another release has written.
+    /// The stored state is intact, but has this version of the format, which another release has
+    /// written.
     #[error(
         "the stored state has format {0}, which this release can't read: run the release that wrote it"
     )]

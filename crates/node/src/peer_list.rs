@@ -15,7 +15,7 @@ pub struct Peer {
     /// The node's address as `HOST:PORT`, from the [change](PeerChange) that has added the node, or
     /// else from this node's own settings. It is `None` if these settings lack the node.
     pub address: Option<String>,
-    /// The node's address on the second link, if it has one.
+    /// The node's address on the second link; `None` without such a link.
     pub second_address: Option<String>,
     /// True if the node votes, but runs no resource.
     pub is_witness: bool,

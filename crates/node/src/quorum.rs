@@ -10,8 +10,8 @@ use ringwright_totem::quorum::Options;
 /// The rule that decides which part of a split cluster has *quorum*, and so may run resources. Each node has one vote. Source: corosync's
 /// votequorum(5).
 ///
-/// At the cluster's first start, the rule and the peers must be the same on all nodes, or both sides
-/// of a cut may have quorum. The nodes report a difference as a
+/// At the cluster's first start, the rule and the peers must be the same on all nodes, or both
+/// sides of a cut may have quorum. The nodes report a difference as a
 /// [diagnostic](crate::DiagnosticKind::QuorumDiffers), but keep running. Once a majority has met,
 /// the rule is stored, and only a [`PeerChange`](crate::PeerChange) changes it.
 ///

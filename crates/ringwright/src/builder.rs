@@ -221,12 +221,12 @@ impl<K> Builder<K> {
 
     /// Makes one of the peers a *witness*, which votes and stores the list of nodes, but runs no
     /// resource, needs no privileges, and is never fenced. With a witness, a pair survives the loss
-    /// of any one machine. [`Members::has_failover`](crate::Members::has_failover) turns false while
-    /// the witness is away.
+    /// of any one machine. [`Members::has_failover`](crate::Members::has_failover) turns false
+    /// while the witness is away.
     ///
     /// The witness ignores the resources of its own builder, so it can run the same program. It can
-    /// also be the command `ringwright-witness` of this crate. A cluster with replication can't have
-    /// a witness.
+    /// also be the command `ringwright-witness` of this crate. A cluster with replication can't
+    /// have a witness.
     pub fn witness(mut self, node: impl Into<NodeId>) -> Self {
         self.settings.witnesses.insert(node.into().0);
         self

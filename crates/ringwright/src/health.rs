@@ -26,11 +26,13 @@ pub enum ReadinessError {
     #[error("the node is drained")]
     #[cfg(feature = "replication")]
     Drained,
-    /// The program has [hung](crate::Builder::hang_timeout) for too long, and has lost any leaderships and shards.
+    /// The program has [hung](crate::Builder::hang_timeout) for too long, and has lost any
+    /// leaderships and shards.
     #[error("the program hangs: its runtime is blocked, or `apply` or `read` doesn't return")]
     #[cfg(feature = "replication")]
     Hung,
-    /// The cluster's own state, which has the peers, leaders and shards, isn't available on this node.
+    /// The cluster's own state, which has the peers, leaders and shards, isn't available on this
+    /// node.
     #[error("{0}")]
     #[cfg(feature = "replication")]
     Cluster(NotReady),

@@ -79,8 +79,8 @@ impl Node {
 
     /// Gives an operator's word that the machine of an absent node is off. The members then wait
     /// neither for its fencing nor for its leases, and a majority can
-    /// [remove](PeerChange::remove) the node. One node of a pair has quorum alone from now on, until it
-    /// meets its peer or restarts. The call returns at once. Cancel safe.
+    /// [remove](PeerChange::remove) the node. One node of a pair has quorum alone from now on,
+    /// until it meets its peer or restarts. The call returns at once. Cancel safe.
     ///
     /// **If the machine runs, or boots while it can't reach this node, resources may run twice.**
     ///

@@ -97,7 +97,8 @@ impl Node {
                     storage.state.peers = peers;
                     storage.next_write().has_peers = true;
                 } else {
-                    // The caller keeps corosync's files for the ring, and another file for the list.
+                    // The caller keeps corosync's files for the ring, and another file for the
+                    // list.
                     let state = StoredState { ring_seq: 0, peers };
                     let bytes = state.encode(self.stack.config().me().0);
                     self.outputs.push_back(Output::Store(bytes));

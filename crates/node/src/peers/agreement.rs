@@ -45,7 +45,7 @@ pub struct AgreementSettings {
     pub second_addresses: BTreeMap<u32, SocketAddr>,
     /// The nodes that only vote.
     pub witnesses: BTreeSet<u32>,
-    /// The rule for quorum, if the program has named one.
+    /// The rule for quorum that the program has named; `None` means a majority.
     pub quorum: Option<Quorum>,
     /// The timers, which depend on the number of nodes.
     pub timing: TimingKeys,
@@ -175,7 +175,7 @@ pub struct Agreement {
     heard: BTreeMap<NodeId, Status>,
     /// The nodes that have asked for this node's status on this ring.
     askers: BTreeSet<NodeId>,
-    /// When to ask for the missing statuses, and the pause after that.
+    /// When to ask for the missing statuses, and the pause until the following request.
     poll: Option<(Instant, Duration)>,
     /// The removed nodes that are still on the ring. They keep their links, so that they can leave
     /// in good order.
@@ -366,8 +366,8 @@ impl Agreement {
             && self.list.goal.rule == Rule::Majority
     }
 
-    /// Returns the other members. A removed node counts until it has left, because it may have begun
-    /// a term of its own just before its removal.
+    /// Returns the other members. A removed node counts until it has left, because it may have
+    /// begun a term of its own just before its removal.
     fn others(&self) -> impl Iterator<Item = NodeId> {
         self.ring.1.iter().copied().filter(|node| *node != self.me)
     }
@@ -455,7 +455,8 @@ impl Agreement {
                 self.poll.get_or_insert((now + pause, pause));
             }
         }
-        // A new node has taken the id of a removed node, and must not stay on the ring in its place.
+        // A new node has taken the id of a removed node, and must not stay on the ring in its
+        // place.
         if status.rank.term == 0 && self.lingering.remove(&from).is_some() {
             self.reconfigure();
         }

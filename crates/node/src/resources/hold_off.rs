@@ -35,7 +35,7 @@ pub(super) struct HoldOff {
 }
 
 impl HoldOff {
-    /// Returns the end of the present pause, if there is one.
+    /// Returns the end of the present pause; `None` outside a pause.
     pub(super) fn end(&self, now: Duration) -> Option<Duration> {
         Some(self.until).filter(|until| *until > now)
     }

@@ -109,7 +109,7 @@ impl Publisher {
         }
     }
 
-    /// Returns the attributes that this node should have, among those that it [owns](is_own).
+    /// Returns the values that this node should publish for its [own attributes](is_own).
     pub(super) fn attributes(&self, now: Duration) -> BTreeMap<String, String> {
         let mut attributes = if self.listed.counted.is_witness(self.me) {
             [(WITNESS.into(), "true".into())].into()

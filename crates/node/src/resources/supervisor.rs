@@ -41,7 +41,8 @@ pub struct Supervisor {
     lacks_rule: bool,
     /// This node's declaration as a configuration, until the members have merged theirs.
     first_config: StoredCib,
-    /// The resources that the program runs, by name. A withdrawn resource stays until it is stopped.
+    /// The resources that the program runs, by name. A withdrawn resource stays until it is
+    /// stopped.
     resources: BTreeMap<String, LocalResource>,
     /// The names of the floating addresses, whose requests the caller carries out with the kernel.
     addresses: BTreeSet<String>,

@@ -233,7 +233,8 @@ impl Declaration {
         Union::new(&members, &Cib::default())
     }
 
-    /// Returns the resources that wouldn't run even if all nodes were present with this declaration.
+    /// Returns the resources that wouldn't run even if all nodes were present with this
+    /// declaration.
     pub(super) fn unplaceable(&self, roster: &Roster) -> BTreeSet<String> {
         if self.constraints.is_empty() {
             return BTreeSet::new();

@@ -18,7 +18,7 @@ struct Life {
     /// The settings of each machine that hasn't been removed, without its resources.
     machines: BTreeMap<u32, Config>,
     can_fence: bool,
-    /// The token timeout, if the program sets one.
+    /// The program's token timeout; `None` for the default.
     token: Option<Duration>,
     last_id: u32,
 }

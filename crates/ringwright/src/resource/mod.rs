@@ -2,9 +2,9 @@
 //! `resources`.
 //!
 //! Implement [`Agent`], and give it to [`Builder::resource`] on every node. [`Builder::constraint`] says where resources belong, and
-//! [`Builder::quorum`] which nodes may run them after a split. A running node has [`Node::watch_placement`], [`Node::why`],
-//! [`Node::set_standby`], [`Node::set_score`], [`Node::clean_up`], [`Node::add_resource`] and
-//! [`Node::withdraw_resource`].
+//! [`Builder::quorum`] which nodes may run them after a split. A running node has
+//! [`Node::watch_placement`], [`Node::why`], [`Node::set_standby`], [`Node::set_score`],
+//! [`Node::clean_up`], [`Node::add_resource`] and [`Node::withdraw_resource`].
 //!
 //! This program needs the feature `floating-address`. It runs on two hosts, and keeps a worker beside a floating address:
 //!
@@ -34,8 +34,9 @@
 //! If the holder is lost within a few seconds after another node's start, the failover can take
 //! 15 s, because the new process knows nothing about the holder's lease yet.
 //!
-//! If a cluster starts while a node other than a witness is missing, the first resources start after about 15 s. The missing node may hold leases of which the
-//! others know nothing, so they wait for the longest possible lease.
+//! If a cluster starts while a node other than a witness is missing, the first resources start
+//! after about 15 s. The missing node may hold leases of which the others know nothing, so they
+//! wait for the longest possible lease.
 
 mod address;
 mod agent;
@@ -192,8 +193,9 @@ impl<K> Builder<K> {
     /// called `ringwright`, so only one such node or daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
     ///
     /// If the address's interface has had no carrier for 2 s, the address moves, unless it can run
-    /// nowhere else. A host without a carrier takes nothing over, even if it has quorum. A start fails while another host answers for the address, and is
-    /// retried after growing pauses. Errors may name parameters of Pacemaker's `IPaddr2`, which only the daemon can set.
+    /// nowhere else. A host without a carrier takes nothing over, even if it has quorum. A start
+    /// fails while another host answers for the address, and is retried after growing pauses.
+    /// Errors may name parameters of Pacemaker's `IPaddr2`, which only the daemon can set.
     ///
     /// Under `ringwright-turmoil`, on any system, the sockets of its module `net` reach the holder.
     #[cfg(feature = "floating-address")]

@@ -56,7 +56,8 @@ pub(super) struct Runner {
     fence: Option<FenceCallback>,
     /// The program's runtime.
     runtime: Handle,
-    /// The cluster's name, whether it can fence, and its rule for quorum, which a search has to know.
+    /// The cluster's name, whether it can fence, and its rule for quorum, which a search has to
+    /// know.
     cluster: (String, bool, Quorum),
     /// The withdrawn resources that may still run, each with the caller that waits for its stop.
     withdrawn: Vec<(String, Reply)>,

@@ -188,7 +188,8 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
         // The lease has become longer than any timeout. Further packets keep it alive until the rules have been changed.
         fit_timeouts_later(left);
     }
-    // Renewals come 16 times in a lease. After a much shorter timeout, the next one may be too late.
+    // Renewals come 16 times in a lease. After a much shorter timeout, the next one may be too
+    // late.
     Ok(left <= timeout * 8)
 }
 
