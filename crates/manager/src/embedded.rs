@@ -15,5 +15,5 @@ pub const WITNESS: &str = "\u{1}witness";
 /// constraints that carry these scores have the same prefix in their ids.
 pub const SCORE: &str = "ringwright-score-";
 /// The prefix of the attribute that keeps a resource off a node, unless the resource could then run
-/// nowhere.
+/// nowhere. Its value names the failure.
 pub const AVOID: &str = "ringwright-avoid-";

@@ -421,10 +421,9 @@ impl PeerDirectory {
             }
         }
         let count = self.entries.len();
-        let members = node.news().members.borrow().present.clone();
-        self.entries.retain(|id, it| match &self.listed {
-            Some(listed) => listed.contains(id) || members.contains(&NodeId(*id)),
-            None => !it.known_addresses().is_empty() || it.last_heard.elapsed() < UNLISTED_TIMEOUT,
+        self.entries.retain(|_, it| {
+            let is_wanted = self.listed.is_some() || !it.known_addresses().is_empty();
+            is_wanted || it.last_heard.elapsed() < UNLISTED_TIMEOUT
         });
         self.is_changed |= self.entries.len() < count;
         let silent = self.entries.iter().filter(|(_, it)| it.may_move());

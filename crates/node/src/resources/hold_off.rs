@@ -3,6 +3,7 @@
 //! The scheduler forgets a failure after a minute. If the resource prefers the node, it would then
 //! be stopped on a healthy node every minute, for another start that fails.
 
+use alloc::string::String;
 use core::time::Duration;
 
 /// The time for which a node avoids a resource after the first failure, and the longest such time.
@@ -11,6 +12,8 @@ const PAUSES: (Duration, Duration) = (Duration::from_mins(1), Duration::from_hou
 const GROWTH: u32 = 4;
 /// A failure that comes this long after the end of the last pause counts as a first failure.
 const MEMORY: Duration = Duration::from_hours(1);
+/// A reason is cut to this many characters, because all members get it.
+const REASON_MAX: usize = 200;
 
 /// What this node's status says about a resource.
 #[derive(Clone, Copy, Debug)]
@@ -24,13 +27,16 @@ pub(super) struct Observation {
 }
 
 /// The failures of one resource on this node.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct HoldOff {
     /// The last pause; zero if there was none.
     pause: Duration,
     /// When that pause ends.
     until: Duration,
+    /// The failure that has begun the pause, in the words of [`Failure`](crate::Failure).
+    pub(super) reason: String,
     was_banned: bool,
+    was_working: bool,
     was_published: bool,
 }
 
@@ -40,21 +46,32 @@ impl HoldOff {
         Some(self.until).filter(|until| *until > now)
     }
 
+    /// Begins a pause. Retries during a pause don't count, as they happen while no other node can
+    /// help.
+    pub(super) fn on_failure(&mut self, now: Duration, reason: &str) {
+        if self.end(now).is_none() {
+            let is_recent = now < self.until + MEMORY;
+            self.pause = (self.pause * GROWTH * u32::from(is_recent)).clamp(PAUSES.0, PAUSES.1);
+            self.until = now + self.pause;
+            self.reason = reason.chars().take(REASON_MAX).collect();
+        }
+    }
+
     pub(super) fn observe(&mut self, now: Duration, seen: Observation) {
+        let works = seen.runs && !seen.is_banned;
+        let was_working = core::mem::replace(&mut self.was_working, works);
         let was_banned = core::mem::replace(&mut self.was_banned, seen.is_banned);
         let was_published = core::mem::replace(&mut self.was_published, seen.is_published);
         if self.end(now).is_none() {
-            // Retries during a pause don't count, as they happen while no other node can help.
             if seen.is_banned && !was_banned {
-                let is_recent = now < self.until + MEMORY;
-                self.pause = (self.pause * GROWTH * u32::from(is_recent)).clamp(PAUSES.0, PAUSES.1);
-                self.until = now + self.pause;
+                self.on_failure(now, "it has failed here repeatedly");
             }
         } else if was_published && !seen.is_published {
             // A cleanup has removed the attribute.
             (self.pause, self.until) = Default::default();
-        } else if seen.runs && !seen.is_banned {
-            // The resource had nowhere else to go, and works now, so it needn't move again.
+        } else if works && !was_working {
+            // The resource had nowhere else to go, and works now, so it needn't move again. Only a
+            // new start shows that, because the status lags behind a stop that has just failed.
             self.until = now;
         }
     }

@@ -4,7 +4,8 @@
 //! program's resource has neither property. This module makes up for that: it runs one task at a time, and follows each start by a stop.
 
 use alloc::collections::VecDeque;
-use alloc::string::ToString;
+use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use ringwright_totem::Instant;
@@ -23,6 +24,9 @@ pub(super) struct Effects {
     pub(super) outputs: VecDeque<Output>,
     /// Answers for the manager.
     pub(super) answers: VecDeque<manager::Input>,
+    /// The leased resources whose stops have failed, each with the reason. The manager takes such
+    /// a stop for a success, because the end of the lease stops the resource anyway.
+    pub(super) failed_stops: Vec<(String, String)>,
     /// The number of tasks so far.
     tasks: u64,
 }
@@ -75,6 +79,8 @@ struct RunningTask {
     attempt: Option<AttemptId>,
     /// When the task's timeout ends.
     deadline: Duration,
+    /// True once a stop has been given up, at that time.
+    is_given_up: bool,
 }
 
 /// The state of one of the program's resources on this node.
@@ -178,7 +184,13 @@ impl LocalResource {
         if task.operation == Operation::Stop {
             self.needs_stop = false;
             self.set_lease(None, effects);
-            // Ending its lease stops a leased resource even if its stop has failed. The reason still goes to the log.
+            if let Outcome::Failed(why) = outcome
+                && is_leased
+                && !task.is_given_up
+            {
+                let resource = self.declared.name.clone();
+                effects.failed_stops.push((resource, why.clone()));
+            }
             if is_leased || *outcome == Outcome::NotRunning {
                 status.code = ExitCode::Ok;
             }
@@ -206,9 +218,12 @@ impl LocalResource {
             self.set_lease(None, effects);
         }
         // The lease is renewed during a stop, but not beyond the stop's timeout.
-        if self.stop_deadline().is_some_and(|end| end <= now) {
+        let is_overdue = self.stop_deadline().is_some_and(|end| end <= now);
+        if let Some(stop) = self.running.as_mut().filter(|_| is_overdue) {
+            stop.is_given_up = true;
+            let (resource, attempt) = (self.declared.name.clone(), stop.attempt.take());
+            effects.failed_stops.push((resource, "it timed out".into()));
             self.set_lease(None, effects);
-            let attempt = self.running.as_mut().and_then(|task| task.attempt.take());
             if let Some(attempt) = attempt {
                 effects.answer(attempt, ocf::Outcome::done(ExitCode::Ok));
             }
@@ -302,13 +317,14 @@ impl LocalResource {
             operation,
             attempt,
             deadline: now + timeout,
+            is_given_up: false,
         });
     }
 
-    /// Returns the timeout of a leased resource's stop for which the manager waits.
+    /// Returns the timeout of a leased resource's stop, until that stop is given up.
     fn stop_deadline(&self) -> Option<Duration> {
         let task = self.running.as_ref().filter(|_| self.declared.is_leased)?;
-        (task.operation == Operation::Stop && task.attempt.is_some()).then_some(task.deadline)
+        (task.operation == Operation::Stop && !task.is_given_up).then_some(task.deadline)
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Duration> {

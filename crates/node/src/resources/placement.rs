@@ -59,13 +59,10 @@ fn failure_of(
             let reason = format!("its {} failed: {why}", record.operation);
             (reason, is_outdated && runs(status, resource))
         }
-        None if status
-            .attributes
-            .contains_key(&format!("{AVOID}{resource}")) =>
-        {
-            ("it has failed here repeatedly".into(), false)
+        None => {
+            let reason = status.attributes.get(&format!("{AVOID}{resource}"))?;
+            (reason.clone(), false)
         }
-        None => return None,
     };
     Some(Failure {
         resource: resource.into(),
@@ -154,7 +151,10 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
     let describe = |(id, status): (&NodeId, &NodeStatus)| {
         let scores = reasons
             .iter()
-            .filter(|it| &*it.resource == resource && *it.node == *status.name);
+            .filter(|it| &*it.resource == resource && *it.node == *status.name)
+            // A witness or an absent node declares nothing, so its state says all.
+            .filter(|_| status.presence == Presence::Member)
+            .filter(|_| !status.attributes.contains_key(WITNESS));
         let unfenced = manager
             .unfenced()
             .filter(|(node, _)| node == id)

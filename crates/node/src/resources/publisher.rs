@@ -109,6 +109,15 @@ impl Publisher {
         }
     }
 
+    /// Keeps a leased resource away for a while, because its stop has failed here.
+    pub(super) fn on_failed_stop(&mut self, now: Duration, resource: &str, why: &str) {
+        // A withdrawn resource has no pauses, as it won't return.
+        if let Some((_, hold_off)) = self.hold_offs.get_mut(resource) {
+            hold_off.on_failure(now, &format!("its stop failed: {why}"));
+            self.is_stale = true;
+        }
+    }
+
     /// Returns the values that this node should publish for its [own attributes](is_own).
     pub(super) fn attributes(&self, now: Duration) -> BTreeMap<String, String> {
         let mut attributes = if self.listed.counted.is_witness(self.me) {
@@ -122,7 +131,7 @@ impl Publisher {
         }
         for (name, (_, hold_off)) in &self.hold_offs {
             if hold_off.end(now).is_some() {
-                attributes.insert(format!("{AVOID}{name}"), "true".into());
+                attributes.insert(format!("{AVOID}{name}"), hold_off.reason.clone());
             }
         }
         attributes

@@ -438,6 +438,9 @@ impl Supervisor {
                 .for_each(|it| it.advance(now, &mut self.effects));
             self.report_placement(manager);
         }
+        for (resource, why) in self.effects.failed_stops.drain(..) {
+            self.publisher.on_failed_stop(now, &resource, &why);
+        }
         if let Some(answer) = self.effects.answers.pop_front() {
             return Some(answer);
         }

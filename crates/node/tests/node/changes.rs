@@ -5,7 +5,7 @@ use ringwright_node::{
     Quorum, Resource, Score, StartError,
 };
 
-use crate::cluster::{Cluster, address, config, listing};
+use crate::cluster::{Cluster, STEP, address, config, listing};
 
 pub(crate) fn add(id: u32) -> PeerChange {
     PeerChange::add(id, address(id))
@@ -41,6 +41,40 @@ fn a_cluster_grows_and_shrinks_without_a_restart_of_its_worker() {
     assert_eq!(cluster.starts.len(), 1);
     let restart = cluster.try_run(2, &config(2, 3));
     assert_eq!(restart, Err(StartError::Removed));
+}
+
+#[test]
+fn a_new_node_may_take_the_id_of_a_node_that_is_still_leaving() {
+    for delay in [0, 1, 2, 5, 50] {
+        let mut cluster = Cluster::of(1..=4, |me| config(me, 4));
+        let removal = Input::ChangePeers(PeerChange::remove(4));
+        cluster.input(1, removal).unwrap();
+        cluster.until(|it| it.peers(1) == [1, 2, 3]);
+        cluster.watch(STEP * delay, |_| false);
+        cluster.disks.remove(&4);
+        cluster.run(4, &config(4, 4));
+        cluster.pass(10);
+        assert_eq!(cluster.answer, Some(Ok(())), "{delay}");
+        cluster.change(2, add(4)).unwrap();
+        cluster.until_whole();
+        assert_eq!((cluster.processes.len(), cluster.starts.len()), (4, 1));
+    }
+}
+
+#[test]
+fn the_list_changes_among_many_nodes_and_with_slow_disks() {
+    for (count, write_time) in [(64, STEP), (3, STEP * 3000)] {
+        let mut cluster = Cluster::of(1..=count, |me| config(me, count));
+        cluster.write_time = write_time;
+        cluster.run(count + 1, &config(count + 1, count + 1));
+        let began = cluster.now;
+        let replacement = PeerChange::replace(2, count + 1, address(count + 1));
+        cluster.change(3, replacement).unwrap();
+        eprintln!("{:?}", cluster.now - began);
+        cluster.until(|it| !it.processes.contains_key(&2));
+        cluster.until_whole();
+        assert_eq!(cluster.starts.len(), 1);
+    }
 }
 
 #[test]

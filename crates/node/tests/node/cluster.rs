@@ -10,7 +10,7 @@ use ringwright_node::{
     group,
 };
 
-/// The latency of a datagram, and the time of a write.
+/// The latency of a datagram, and the least time of a write.
 pub(crate) const STEP: Duration = Duration::from_millis(1);
 
 /// Returns a node's address on link 0 or 1.
@@ -40,8 +40,8 @@ pub(crate) struct Process {
     leases: BTreeMap<String, Duration>,
     /// The resources between a start and the end of a stop.
     pub(crate) started: BTreeSet<String>,
-    /// The bytes of the write in progress.
-    writing: Option<Vec<u8>>,
+    /// The write in progress: the time of its end, and its bytes.
+    writing: Option<(Duration, Vec<u8>)>,
     /// The tasks in progress, each with the time of its end.
     tasks: Vec<(Duration, TaskId, Task, Outcome)>,
     /// The lengths of the messages so far.
@@ -67,12 +67,16 @@ pub(crate) struct Cluster {
     pub(crate) dead_links: BTreeSet<u8>,
     /// The nodes whose disks complete no write.
     pub(crate) stuck_disks: BTreeSet<u32>,
+    /// How long a write takes.
+    pub(crate) write_time: Duration,
     /// The nodes whose programs answer no task.
     pub(crate) hanging: BTreeSet<u32>,
     /// The nodes on which each start fails at its timeout.
     pub(crate) sick: BTreeSet<u32>,
     /// How long a stop takes.
     pub(crate) stop_time: Duration,
+    /// True if each stop fails.
+    pub(crate) cannot_stop: bool,
     /// True if fencing fails. Otherwise it ends its target's process.
     pub(crate) cannot_fence: bool,
     /// The targets of all requests for fencing.
@@ -203,7 +207,8 @@ impl Cluster {
     /// Returns the time of the next step, in which something happens.
     fn next_time(&self) -> Duration {
         let next_of = |(id, process): (&u32, &Process)| {
-            let writes = process.writing.is_some() && !self.stuck_disks.contains(id);
+            let write = process.writing.iter().map(|(end, _)| *end);
+            let write = write.filter(|_| !self.stuck_disks.contains(id));
             let timer = process
                 .node
                 .poll_timeout()
@@ -215,7 +220,7 @@ impl Cluster {
                 .filter(|end| *end > self.now);
             let tasks = process.tasks.iter().map(|task| task.0);
             let all = timer.into_iter().chain(ends).chain(tasks);
-            all.chain(writes.then_some(self.now)).min()
+            all.chain(write).min()
         };
         let next = self.processes.iter().filter_map(next_of).min();
         let next = next.filter(|_| self.network.is_empty()).unwrap_or_default();
@@ -253,7 +258,8 @@ impl Cluster {
     fn finish_work(&mut self, me: u32) {
         let now = self.now;
         if let Some(process) = self.processes.get_mut(&me)
-            && let Some(bytes) = process.writing.take_if(|_| !self.stuck_disks.contains(&me))
+            && !self.stuck_disks.contains(&me)
+            && let Some((_, bytes)) = process.writing.take_if(|(end, _)| *end <= now)
         {
             self.disks.insert(me, bytes);
             self.input(me, Input::Stored).unwrap();
@@ -298,6 +304,9 @@ impl Cluster {
                     (time, outcome) = (timeout, Outcome::Failed("it hangs".into()));
                 }
             }
+            Task::Stop { .. } if self.cannot_stop => {
+                outcome = Outcome::Failed("it\nrefuses".into())
+            }
             Task::Stop { .. } => time = self.stop_time,
             Task::Monitor { resource } if process.started.contains(resource) => {}
             Task::Monitor { .. } => outcome = Outcome::NotRunning,
@@ -321,7 +330,10 @@ impl Cluster {
                     assert!(bytes.len() <= 1280 && !bytes.windows(6).any(|it| it == b"worker"));
                     self.network.push((me, datagram));
                 }
-                Output::Store(bytes) => assert_eq!(process.writing.replace(bytes), None),
+                Output::Store(bytes) => {
+                    let write = (self.now + self.write_time, bytes);
+                    assert_eq!(process.writing.replace(write), None);
+                }
                 Output::Lease { resource, until } => {
                     process.leases.insert(resource, until.since(Instant::ZERO));
                 }

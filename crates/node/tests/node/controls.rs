@@ -127,6 +127,47 @@ fn a_planned_stop_keeps_its_lease_until_it_ends_or_times_out() {
 }
 
 #[test]
+fn a_failed_stop_shows_until_a_cleanup_or_the_end_of_its_pause() {
+    for (is_slow, is_planned) in [(false, true), (true, true), (false, false), (true, false)] {
+        let mut cluster = preferring_node_2();
+        cluster.until(|it| it.server_of("worker") == Some(2));
+        (cluster.cannot_stop, cluster.stop_time) = (!is_slow, Duration::from_secs(25));
+        if is_planned {
+            cluster.input(2, Input::Standby(true)).unwrap();
+        } else {
+            cluster.cut.insert(2);
+        }
+        cluster.pass(30);
+        (cluster.cannot_stop, cluster.stop_time) = (false, Duration::ZERO);
+        cluster.cut.clear();
+        cluster.input(2, Input::Standby(false)).unwrap();
+        cluster.pass(10);
+        let why = if is_slow {
+            "it timed out"
+        } else {
+            "it\nrefuses"
+        };
+        for process in cluster.processes.values() {
+            let [failure] = &process.placement.failures[..] else {
+                panic!("{:?}", process.placement);
+            };
+            let expected = format!("worker on node 2: its stop failed: {why}");
+            assert_eq!(
+                (failure.to_string(), failure.has_recovered),
+                (expected, false)
+            );
+        }
+        assert_eq!(cluster.server_of("worker"), Some(1));
+        if is_planned {
+            cluster.input(3, Input::Cleanup("worker")).unwrap();
+        }
+        cluster.pass(if is_planned { 1 } else { 45 });
+        assert_eq!(cluster.processes[&1].placement.failures, []);
+        assert_eq!(cluster.server_of("worker"), Some(2));
+    }
+}
+
+#[test]
 fn a_lease_that_is_kept_for_a_stop_still_ends_with_quorum() {
     let mut cluster = Cluster::of_three();
     cluster.stop_time = Duration::from_secs(10);

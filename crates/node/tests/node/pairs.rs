@@ -34,6 +34,20 @@ fn a_pair_with_a_witness_survives_the_loss_of_any_machine() {
 }
 
 #[test]
+fn a_node_that_has_just_returned_does_not_delay_a_failover() {
+    for returned in [2, 3] {
+        let mut cluster = Cluster::of(1..=3, with_witness);
+        cluster.kill(returned);
+        cluster.pass(20);
+        cluster.run(returned, &with_witness(returned));
+        cluster.until_whole();
+        cluster.watch(Duration::from_millis(20), |_| false);
+        let (_, time) = cluster.fail_over(Cluster::kill);
+        assert!(time.as_millis() < 600, "{time:?}");
+    }
+}
+
+#[test]
 fn a_witness_runs_nothing_and_is_neither_fenced_nor_waited_for() {
     let fencing = |me| with_witness(me).fencing();
     let mut cluster = Cluster::of(1..=2, fencing);

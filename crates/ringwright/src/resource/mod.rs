@@ -31,8 +31,8 @@
 //! After a node has stalled or been cut off, its leases grow for
 //! about a minute, to at most 2 s more than in a patient ring, which is about 10 s for three nodes.
 //!
-//! If the holder is lost within a few seconds after another node's start, the failover can take
-//! 15 s, because the new process knows nothing about the holder's lease yet.
+//! If the remaining majority needs a node that hadn't finished joining when the holder was lost,
+//! the failover takes up to 15 s. That node may come from a ring on which the lease was longer.
 //!
 //! If a cluster starts while a node other than a witness is missing, the first resources start
 //! after about 15 s. The missing node may hold leases of which the others know nothing, so they
