@@ -130,13 +130,16 @@ impl Roster {
     }
 
     /// Returns true if `node` may be the first to go from this roster to `next`. One node of a pair
-    /// may only gain quorum for itself once its partner has given that up.
+    /// never makes itself the tie breaker, and only gains quorum once its partner has stopped being
+    /// the tie breaker.
     pub(super) fn may_begin(&self, node: NodeId, next: &Self) -> bool {
         let Some(partner) = self.partner_of(node) else {
             return true;
         };
-        !(next.rule.lets_alone(node) && self.rule.lets_alone(partner))
-            || self.rule.is_two_node() && next.rule.is_two_node()
+        // Even a partner that has no quorum alone may be taking a step of its own, which this node
+        // doesn't know of: it hands quorum over as soon as either node leaves.
+        let is_shared = next.rule.is_two_node() && self.rule != Rule::TieBreaker(partner.0);
+        !next.rule.lets_alone(node) || is_shared
     }
 
     fn write(&self, title: &str, text: &mut String) -> fmt::Result {

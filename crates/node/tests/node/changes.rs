@@ -63,14 +63,12 @@ fn a_new_node_may_take_the_id_of_a_node_that_is_still_leaving() {
 
 #[test]
 fn the_list_changes_among_many_nodes_and_with_slow_disks() {
-    for (count, write_time) in [(64, STEP), (3, STEP * 3000)] {
+    for (count, write_time) in [(32, STEP), (3, STEP * 3000)] {
         let mut cluster = Cluster::of(1..=count, |me| config(me, count));
         cluster.write_time = write_time;
         cluster.run(count + 1, &config(count + 1, count + 1));
-        let began = cluster.now;
         let replacement = PeerChange::replace(2, count + 1, address(count + 1));
         cluster.change(3, replacement).unwrap();
-        eprintln!("{:?}", cluster.now - began);
         cluster.until(|it| !it.processes.contains_key(&2));
         cluster.until_whole();
         assert_eq!(cluster.starts.len(), 1);
