@@ -39,6 +39,7 @@ macro_rules! with_twin {
 mod bad_input;
 mod checkers;
 mod coordination;
+mod cut_off;
 mod detection;
 mod detector;
 mod digests;

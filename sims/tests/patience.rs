@@ -471,3 +471,19 @@ fn a_patient_ring_believes_a_members_own_word_at_once() {
         assert!(took < at_once, "{transport}: {took:?}");
     }
 }
+
+#[test]
+fn an_idle_patient_ring_passes_its_token_as_rarely_as_corosync() {
+    for nodes in [2, 3, 8] {
+        let all: Vec<u32> = (1..=nodes).collect();
+        let [ours, theirs] = [&[][..], &all].map(|corosync| {
+            let mut c = idle(settings(&conf(nodes, "token: 3000"), corosync, 1));
+            let tokens = |c: &ScriptedCluster| c.node(1).engine().ring().stats().orf_token_rx;
+            let before = tokens(&c);
+            // Longer steps would skip the idle time.
+            (0..20).for_each(|_| _ = c.pass(Duration::from_secs(1)));
+            tokens(&c) - before
+        });
+        assert!(ours <= theirs + 2, "{nodes} nodes: {ours}, {theirs}");
+    }
+}

@@ -41,6 +41,8 @@ fn hops(c: &mut ScriptedCluster, from: u32) -> u128 {
 #[apply(on_both_engines!)]
 fn a_first_message_takes_three_hops_and_each_further_one_a_single_hop() {
     let mut c = distant(Settings::new(5, 1));
+    // By then the token rests. A token that passes by would save the first request.
+    c.pass(HOP * 10);
     for from in [4, 4, 1, 3, 2] {
         assert_eq!(hops(&mut c, from), 3, "node {from}");
         for _ in 0..40 {

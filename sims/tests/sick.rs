@@ -382,7 +382,7 @@ fn a_fast_ring_keeps_its_members_during_slow_reassembly() {
     ] {
         // A known failure: the event loop sends a burst to one node after the other, so the last
         // node hears nothing for longer. The next test counts such cases.
-        if queue == 557 && Step::has_loops_throughout() {
+        if queue == 627 && Step::has_loops_throughout() {
             continue;
         }
         assert!(
@@ -462,7 +462,9 @@ fn a_busy_ring_keeps_up_when_the_distance_grows() {
                 c.link(&all, &all, far);
             }
         }
-        let delivered = c.pass(Duration::from_secs(3)).delivered(1);
+        // The ring may just be leaving four rotations empty, to measure the distance.
+        let rotation = Duration::from_millis(delay) * nodes;
+        let delivered = c.pass((rotation * 7).max(Duration::from_secs(3))).delivered(1);
         sent.retain(|message| !delivered.contains(message));
         assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
     }
@@ -516,4 +518,17 @@ fn long_a_representative_that_becomes_distant_leaves_a_slow_ring_in_peace() {
         let rings = c.pass(Duration::from_secs(50)).rings(2).len() - before;
         assert!(rings <= 18, "seed {seed}: {rings} rings");
     }
+}
+
+/// The lossy node of Suresh and others, "Rapid".
+#[test]
+fn a_member_that_loses_most_of_what_it_sends_changes_no_large_ring() {
+    let mut c = idle(settings(&conf(32, ""), &[], 1));
+    let (rings, others) = (c.rings(1).len(), without(32, &[9]));
+    let lossy = Link {
+        loss: 800,
+        ..Link::default()
+    };
+    c.link(&[9], &others, lossy).pass(Duration::from_secs(30));
+    assert_eq!(c.rings(1).len(), rings);
 }

@@ -210,6 +210,8 @@ fn ring_style(event: &ring::Event) -> Option<Style> {
         E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), CHANGE_LINES / 4),
         E::CannotJoin(node) => Style::new(Level::WARN, format!("apart {node}"), CHANGE_LINES),
         E::Stalled(node, _) => Style::new(Level::WARN, format!("stalled {node}"), CHANGE_LINES),
+        E::MembersUnheard(_) => Style::new(Level::WARN, "members unheard", CHANGE_LINES),
+        E::MembersHeard => Style::new(Level::INFO, "members heard", CHANGE_LINES),
         E::Paused => Style::new(Level::WARN, "paused", CHANGE_LINES / 4),
         E::Mode(ring::Mode::FastDespite(..), _) => Style::new(Level::WARN, "mode", CHANGE_LINES),
         E::Mode(..) => Style::new(Level::INFO, "mode", CHANGE_LINES),

@@ -194,6 +194,11 @@ pub enum Event {
     /// This node is alive and tries to join, but the ring was formed without it, because the node and some member don't hear each other.
     /// Its next attempt is accepted after a quarantine of at most `token` + `consensus`.
     CannotJoin(NodeId),
+    /// This node of a fast ring misses most members, and only hears these nodes, including itself.
+    /// The report stands until [`Event::MembersHeard`] or the next ring.
+    MembersUnheard(Vec<NodeId>),
+    /// This node hears most members again.
+    MembersHeard,
     /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
     /// A node that was excluded has returned, and had only been stalled for this long. For some minutes, the failure detector waits long
@@ -236,6 +241,8 @@ impl fmt::Display for Event {
                 f,
                 "node {node} is alive but not in the ring: it and another member do not hear each other"
             ),
+            Self::MembersUnheard(_) => f.write_str("this node doesn't hear most members"),
+            Self::MembersHeard => f.write_str("this node hears most members again"),
             Self::Paused => {
                 f.write_str("this process was paused for more than half a token timeout")
             }

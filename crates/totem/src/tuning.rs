@@ -42,8 +42,9 @@ pub const WINDOW_PER_DELAY: u32 = 128;
 /// The longest window of the estimators from which the duration of leases is computed. A minute after the network was slow, leases are
 /// short again, and so are failovers.
 pub const WINDOW_MAX: Duration = Duration::from_secs(30);
-/// Stalls are rare, so their estimators have windows that are this many times as long: five minutes at most.
-pub const LONG_MEMORY: u32 = 10;
+/// Stalls are rare, so their estimators have windows that are this many times as long: 90 s at most.
+/// A longer memory mostly delays failovers, since the lengths of stalls hardly repeat.
+pub const LONG_MEMORY: u32 = 3;
 /// A timer that fires this late counts as a single pause of the process. Only a repetition shows that the host is overloaded.
 pub const PAUSE_MIN: Duration = Duration::from_millis(400);
 /// A node that misses most members, but hears some, waits this many times as long for them. Lifeguard has the same limit.
@@ -88,6 +89,8 @@ pub const BYTE_TIME_MAX: Duration = Duration::from_micros(16);
 pub const PROBE_AFTER: u32 = 8;
 /// Such a measurement is repeated after this many rotations, which costs an eighth of the throughput.
 pub const PROBE_PERIOD: u32 = 32;
+/// No token is resent sooner than this, because timers are only exact to a millisecond.
+pub const RETRANSMIT_MIN: Duration = Duration::from_millis(2);
 /// A token that is resent keeps only this many of its retransmission requests, so that it stays short enough for a path that delays long
 /// datagrams.
 pub const REQUESTS_RESENT: usize = 8;
@@ -108,7 +111,8 @@ pub const RELAY_AFTER_SILENCE: Duration = Duration::from_millis(100);
 /// The interval of exchanges on which no message waits yet: the pings of a link that is coming up, MTU probes, and in a large cluster each
 /// node's turn to advertise a changed route. It equals corosync's JOIN interval.
 pub const SETUP_INTERVAL: Duration = Duration::from_millis(50);
-/// The time between two checks that a path still carries its MTU. It is shorter than the default `token`.
+/// The least time between two checks that a path still carries its MTU. It grows to the link's ping
+/// timeout, which is half of `token`.
 pub const MTU_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// A node without a cluster follows the cluster of most of its peers. A peer counts until it has been silent for this long, which is longer
 /// than a restart takes.

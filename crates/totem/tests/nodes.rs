@@ -22,6 +22,8 @@ pub(crate) struct RingNodes {
     flights: VecDeque<(Instant, NodeId, Bytes)>,
     /// The node that is cut off from the others, if any.
     pub(crate) isolated: Option<usize>,
+    /// A node that loses a tenth of what it sends and receives, and a random state for that.
+    lossy: Option<(usize, u32)>,
     /// The messages that were delivered, each with its receiver.
     pub(crate) delivered: Vec<(usize, GroupName, group::Process, Bytes)>,
     pub(crate) renumbered: usize,
@@ -44,6 +46,7 @@ impl RingNodes {
             stored: stored.to_vec(),
             flights: VecDeque::new(),
             isolated: None,
+            lossy: None,
             delivered: Vec::new(),
             renumbered: 0,
         };
@@ -93,6 +96,14 @@ impl RingNodes {
         self.feed(node, Input::Datagram(frame.encode()));
     }
 
+    fn loses(&mut self, ends: [usize; 2]) -> bool {
+        let lossy = self.lossy.as_mut().filter(|(node, _)| ends.contains(node));
+        lossy.is_some_and(|(_, state)| {
+            *state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+            *state < u32::MAX / 10
+        })
+    }
+
     fn carry_out(&mut self, node: usize) {
         while let Some(output) = self.nodes[node].as_mut().and_then(Engine::poll_output) {
             match output {
@@ -100,7 +111,8 @@ impl RingNodes {
                 Output::Transmit { to, bytes } => {
                     for other in (0..self.nodes.len()).filter(|other| *other != node) {
                         let is_cut = [Some(node), Some(other)].contains(&self.isolated);
-                        if !is_cut && (to == Target::All || to == Target::Node(id(other))) {
+                        let is_meant = to == Target::All || to == Target::Node(id(other));
+                        if !is_cut && is_meant && !self.loses([node, other]) {
                             let flight = (self.now + DELAY, id(other), bytes.clone());
                             self.flights.push_back(flight);
                         }
@@ -178,4 +190,37 @@ impl RingNodes {
         );
         self.within(time, |c| c.delivered.len() >= all)
     }
+}
+
+/// Node 5 precedes the sender, which therefore sees all its requests.
+#[test]
+fn a_member_that_loses_a_tenth_leaves_the_others_half_of_the_offered_rate() {
+    let mut cluster = RingNodes::with_stored(&[0; 5]);
+    cluster.until_one();
+    cluster.lossy = Some((4, 1));
+    let (ring, group) = (cluster.ring_id(0), GroupName::try_from("all").unwrap());
+    for _ in 0..500 {
+        for _ in 0..40 {
+            let (pid, group, payload) = (1, group.clone(), Bytes::from_static(&[0; 1000]));
+            let engine = cluster.nodes[0].as_mut().unwrap();
+            // A full queue refuses the message, which only lowers the rate.
+            let _ = engine.handle_input(
+                cluster.now,
+                Input::Multicast {
+                    pid,
+                    group,
+                    payload,
+                },
+            );
+        }
+        cluster.carry_out(0);
+        cluster.pass(Duration::from_millis(1));
+    }
+    let delivered = cluster
+        .delivered
+        .iter()
+        .filter(|(node, ..)| *node == 1)
+        .count();
+    assert!(delivered > 10_000, "{delivered} of 20,000");
+    assert_eq!(cluster.ring_id(0), ring);
 }

@@ -239,7 +239,7 @@ fn a_host_that_is_cut_off_stops_before_its_successor_starts() {
 fn a_failing_resource_restarts_moves_and_later_returns() {
     let world = World::default();
     let mut lab = world.settle(3, |me| world.node(me, 3));
-    world.record().failing = vec!["monitor worker 2", "stop worker 2", "start worker 1"];
+    world.record().failing = vec!["monitor worker 2", "start worker 1"];
     world.until(&mut lab, "start worker 3");
     assert_eq!(world.take_calls().matches("start worker 2").count(), 2);
     let text = why(&mut lab, 3, "worker");

@@ -258,8 +258,7 @@ impl Link {
 
     /// Returns the time between two checks that the path still carries its MTU.
     pub(crate) fn mtu_check_interval(&self) -> Duration {
-        let large = self.scaling.map(|_| self.timing.ping_timeout);
-        MTU_CHECK_INTERVAL.max(large.unwrap_or_default())
+        MTU_CHECK_INTERVAL.max(self.timing.ping_timeout)
     }
 
     /// Returns the time between an unanswered ping and the next. It doubles with the silence, but a ping is also sent at each point where
@@ -353,14 +352,8 @@ impl Link {
             self.ignore_refusals(now);
             return false;
         }
-        let late = match self.scaling {
-            None => self.round_trip.late_after(),
-            // A large cluster pings so rarely that the average would remember an overload for minutes.
-            Some(_) => self
-                .round_trip
-                .late_after()
-                .min(self.round_trip.last() * MARGIN),
-        };
+        // A large cluster pings so rarely that the average would remember an overload for minutes.
+        let late = (self.round_trip.late_after()).min(self.round_trip.last() * MARGIN);
         let wait = LinkHint::CHECK_TIME.max(late * 2);
         let (since, until) = (now, now + wait);
         let is_new = self.refusal.is_none();

@@ -83,7 +83,7 @@ impl Stack {
     /// Reports the quorum of the embedded cluster's voters, if that replaces votequorum.
     fn on_registry_quorum(&mut self, quorate: bool) {
         if self.config.uses_registry_quorum() {
-            self.quorate = quorate;
+            (self.quorate, self.has_votes) = (quorate, quorate);
             self.outputs
                 .push_back(Effect::Ring(Output::Event(Event::Quorum {
                     quorate,

@@ -20,7 +20,7 @@ use core::ops::ControlFlow::{Break, Continue};
 
 #[cfg(feature = "resources")]
 pub use ringwright_manager as manager;
-use ringwright_totem::ring::Configuration;
+use ringwright_totem::ring::{self, Configuration};
 use ringwright_totem::{
     Config, ConfigError, Engine, Event, Input, Instant, NodeEntry, NodeId, Output, Rejected,
     RingId, Stable,
@@ -56,6 +56,12 @@ pub struct Stack {
     members: BTreeMap<NodeId, Member>,
     /// True if this partition had quorum when that was last reported.
     quorate: bool,
+    /// True if votequorum or the registry has found the installed ring quorate.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    has_votes: bool,
+    /// The installed ring and its members, as far as the outputs have shown them.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    installed: (RingId, Vec<NodeId>),
     /// The resource manager; `None` if the configuration has no settings for resources.
     resources: Option<Resources>,
     /// Replicas, leaders and shards; `None` until the first input for them.
@@ -87,6 +93,8 @@ impl Stack {
             engine,
             members: BTreeMap::new(),
             quorate,
+            has_votes: false,
+            installed: Default::default(),
             resources,
             coordinator: None,
             outputs: VecDeque::new(),
@@ -324,7 +332,15 @@ impl Stack {
                     }
                 }
             }
-            Event::Regular(Configuration { joined, .. }) => {
+            Event::Regular(Configuration {
+                ring_id,
+                members,
+                joined,
+                ..
+            }) => {
+                self.installed = (*ring_id, members.clone());
+                // votequorum judges each ring, but the registry only reports changes.
+                self.has_votes &= self.config.uses_registry_quorum();
                 for &node in joined {
                     let new = Member {
                         state: MemberState::Joined,
@@ -342,10 +358,39 @@ impl Stack {
                 }
             }
             Event::Quorum { quorate, .. } => {
-                self.quorate = *quorate;
+                (self.quorate, self.has_votes) = (*quorate, *quorate);
                 self.pass_votes();
             }
+            Event::Ring(ring::Event::MembersUnheard(heard)) if self.needs_more_than(heard) => {
+                self.report_quorum(false);
+            }
+            Event::Ring(ring::Event::MembersHeard) if self.has_votes => self.report_quorum(true),
             _ => {}
+        }
+    }
+
+    /// Returns true if these nodes can't have quorum by themselves.
+    fn needs_more_than(&self, nodes: &[NodeId]) -> bool {
+        let Some(options) = self.config.quorum() else {
+            return self.config.uses_registry_quorum();
+        };
+        let exclusivity = options.exclusivity();
+        exclusivity.is_plain() && exclusivity.basis(nodes).is_none()
+    }
+
+    /// Suspends or resumes the quorum of the installed ring, for programs and clients.
+    ///
+    /// votequorum isn't told, because it would arm `wait_for_all`. Nor is the resource manager,
+    /// whose leases end by themselves, and survive a short outage.
+    fn report_quorum(&mut self, quorate: bool) {
+        if core::mem::replace(&mut self.quorate, quorate) != quorate {
+            let (ring_id, members) = self.installed.clone();
+            self.outputs
+                .push_back(Effect::Ring(Output::Event(Event::Quorum {
+                    quorate,
+                    members,
+                    ring_id,
+                })));
         }
     }
 }

@@ -101,6 +101,10 @@ impl Life {
         witnesses.retain(|id| {
             was_witness(*id) || added == Some((*id, true)) || *id == new && is_successor
         });
+        // During another change, this list may differ from the goal, and be refused at a start.
+        if 2 * witnesses.len() >= ids.len() {
+            return;
+        }
         println!(
             "{:?} asks {me} for {change:?} with {rule:?}",
             self.cluster.now

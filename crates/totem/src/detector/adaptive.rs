@@ -29,7 +29,8 @@ impl Peers {
                     self.join_list_grew = view.now;
                 }
             }
-            next = silence::review(self, view);
+            let deadlines = [silence::review(self, view), isolation::review(self, view)];
+            next = deadlines.into_iter().flatten().min();
             let losers = clique::losers(self, view);
             for (&node, candidate) in self
                 .candidates
@@ -123,7 +124,7 @@ impl Peers {
                 view.decide(Verdict::Gather(GatherReason::Restarted(node)));
             }
             LinkHint::HostUp(node) => return pings::on_host_up(self, now, node),
-            LinkHint::Relayed(node) => return pings::on_alive(self, now, node),
+            LinkHint::Relayed(node) => return pings::on_relayed(self, now, node),
             LinkHint::SlowReassembly(node) if view.nodes.contains(&node) => {
                 (self.last_slow_reassembly, self.peer(node).last_heard) = (Some(now), Some(now));
                 return;
@@ -152,19 +153,26 @@ impl Peers {
         pings::on_install(self, view);
         self.all.retain(|node, _| view.nodes.contains(node));
         self.candidates.clear();
+        self.is_in_minority = false;
         (self.stage, view.latency.failed_attempts) = (Stage::Operational, 0);
     }
 }
 
 impl Rules for Peers {
     fn on_frame(&mut self, now: Instant) {
-        self.last_received = now;
+        (self.last_received, self.is_deaf) = (now, false);
     }
 
     fn observe(&mut self, view: &mut View<'_>, observation: Observation<'_>) {
         match observation {
             Observation::Hint(hint) => self.on_hint(view, hint),
-            Observation::TokenForwarded(rest) => pings::on_token(self, view, rest),
+            Observation::TokenForwarded(rest) => {
+                pings::on_token(self, view, rest);
+                // The token of a ring that is being formed says nothing about the old members.
+                if self.stage == Stage::Operational {
+                    isolation::on_majority(self, view);
+                }
+            }
             Observation::Message => pings::on_message(self, view.now),
             Observation::HoldCancel(cancel) => self.on_hold_cancel(view, cancel),
             Observation::Join(join) if join.system_from == view.me => {}
@@ -176,6 +184,7 @@ impl Rules for Peers {
             Observation::Gather => self.on_gather(view),
             Observation::Commit => {
                 stalls::on_commit(self, view);
+                isolation::on_commit(self, view);
                 self.stage = Stage::Forming;
             }
             Observation::Install => self.on_install(view),

@@ -45,7 +45,7 @@ impl LatencyEstimate {
     }
 
     /// Returns the shorter of the last two rotations. A single slow rotation is a pause or a loss, but two in a row show the ring's speed.
-    fn usual_rotation(&self) -> Duration {
+    pub(crate) fn usual_rotation(&self) -> Duration {
         self.last_rotations[0].min(self.last_rotations[1])
     }
 
@@ -124,7 +124,7 @@ impl Deadlines<'_> {
 
     /// Returns twice the usual lateness of this process in a large ring, and otherwise zero. In a large ring, the protocol's own datagrams
     /// may be what overloads the processor.
-    fn overload(self) -> Duration {
+    pub(crate) fn overload(self) -> Duration {
         self.latency.lateness(self.now) * 2 * u32::from(self.is_large())
     }
 

@@ -89,7 +89,7 @@ impl Detector {
             || peers
                 .all
                 .values()
-                .any(|peer| is_stall(peer.answer_time.get(now)))
+                .any(|peer| now < peer.deaf_until || is_stall(peer.answer_time.get(now)))
     }
 
     /// Returns true once each monitored host has passed or failed its test burst of pings, or if no pings are used.

@@ -97,6 +97,8 @@ pub(crate) struct View<'a> {
     pub(crate) timing: &'a Timing,
     /// The mode of failure detection, and what each node has advertised.
     pub(crate) modes: &'a Modes,
+    /// A quarter of the members' shortest lease; `None` if there are no leases.
+    pub(crate) queueing_max: Option<Duration>,
     /// The measured latency of the ring and of this process.
     pub(crate) latency: &'a mut LatencyEstimate,
     /// The verdicts so far.

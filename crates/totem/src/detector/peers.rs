@@ -37,6 +37,10 @@ pub(crate) struct Peers {
     pub(super) next_pings: Option<Instant>,
     /// When a frame of another node last arrived.
     pub(super) last_received: Instant,
+    /// True from the time at which all pings have gone unanswered until a frame arrives.
+    pub(super) is_deaf: bool,
+    /// True while this node's report stands that it misses most members of the installed ring.
+    pub(super) is_in_minority: bool,
     /// When fragments of a long message were last seen to arrive slowly, from any node.
     pub(super) last_slow_reassembly: Option<Instant>,
     /// When this node last showed a sign of an outage of its own: it lost its address, or it heard the first JOIN of a gather phase late.
@@ -68,6 +72,9 @@ pub(super) struct Peer {
     pub(super) unreachable_since: Option<Instant>,
     /// The token's last visit, if the node was left out of a ring after the token's loss and hasn't been heard since.
     pub(super) silent_since: Option<Instant>,
+    /// Until this time, the node counts as deaf, and not as behind a queue, if it is heard while its
+    /// host answers no pings.
+    pub(super) deaf_until: Instant,
     /// Until this time, ICMP refusals from the node's host are ignored.
     pub(super) refusals_ignored_until: Instant,
     /// The number of rings in a row that were formed without the node although it was a candidate.
@@ -159,6 +166,8 @@ pub(super) struct MonitoredHost {
     pub(super) asked: Option<Instant>,
     /// When the host answered one of the pings that were sent since the token became overdue.
     pub(super) answered: Option<Instant>,
+    /// True if that answer only came from knet, which may merely know a route to the node.
+    pub(super) is_relayed: bool,
     /// When a frame from the host's node last arrived, if that was after the token was last here.
     pub(super) spoke: Option<Instant>,
     /// True if the host has reported a closed port since the token was last here. Its answers then say nothing about its node.

@@ -5,7 +5,6 @@ use super::Engine;
 use super::io::Event;
 use super::queues::SendQueues;
 use crate::sync::Verdict;
-use crate::tuning::SMALL_CLUSTER;
 use crate::wire::service::{CMAP, CPG, Message, VOTEQUORUM, cmap, cpg};
 
 impl Engine {
@@ -22,8 +21,7 @@ impl Engine {
             }
             CPG => {
                 // ringwright ignores downlists. Each fills a packet, so they would be a third of all packets of the synchronisation.
-                let omits_downlist =
-                    self.ring.uses_extensions() && self.ring.members().len() > SMALL_CLUSTER;
+                let omits_downlist = self.ring.uses_extensions();
                 for message in self.groups.sync_process() {
                     if !(omits_downlist && matches!(message, cpg::Message::Downlist { .. })) {
                         self.send(&Message::Cpg(message));

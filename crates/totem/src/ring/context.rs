@@ -333,7 +333,13 @@ impl Context {
             failed_list: failed.to_vec(),
             observations: self.ask(|rules, view| rules.observations(view)),
         };
-        self.send(to, join.encode());
+        let datagram = join.encode();
+        if to == Target::All && !join.is_leave() {
+            self.loopback.push_back(datagram.clone());
+            self.send_to_others(datagram);
+        } else {
+            self.send(to, datagram);
+        }
     }
 
     /// Sends a JOIN with this node's present lists.
@@ -476,6 +482,7 @@ impl Context {
             token_due: self.timers.at(Timer::TokenLoss),
             timing: &self.timing,
             modes: &self.detector.modes,
+            queueing_max: self.queueing_max,
             latency: &mut self.detector.latency,
             verdicts: core::mem::take(&mut self.detector.verdicts),
         };
@@ -501,8 +508,8 @@ impl Context {
 
     /// Sends a frame to all other nodes. Nodes of other rings react to it by merging with this ring.
     ///
-    /// A lone node that has received nothing for `token` couldn't complete such a merge. It sends a hold cancel instead, which disturbs no
-    /// ring.
+    /// A node that receives nothing couldn't complete such a merge. It sends a hold cancel instead,
+    /// which disturbs no ring.
     pub(super) fn send_to_others(&mut self, mut bytes: Bytes) {
         if !self.ask(|rules, view| rules.may_announce(view)) {
             let call = HoldCancel {
@@ -523,6 +530,21 @@ impl Context {
         self.detector
             .latency
             .deadlines(self.now, &self.timing, self.lists.join_list().len())
+    }
+
+    /// Returns how long a representative that runs ringwright holds the token of an idle ring.
+    ///
+    /// The short hold limit serves three things: early detection, the renewal of leases, and the
+    /// search for absent nodes. A ring that needs none of them rests as long as corosync's. Beside
+    /// corosync, a member may not know that the token rests, and would have to wait for it.
+    pub(super) fn hold_time(&self) -> Duration {
+        let ring = &self.installed;
+        let is_complete = ring.uses_extensions && ring.members.len() == self.nodes.len();
+        if self.detector.modes.mode.is_patient() && self.queueing_max.is_none() && is_complete {
+            self.timing.hold
+        } else {
+            self.timing.hold_time()
+        }
     }
 
     /// Starts the token timeout. `rest` is how long the representative may hold the token on its way.

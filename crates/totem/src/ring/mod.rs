@@ -369,7 +369,7 @@ impl Ring {
         ring.circulation.is_settled(&self.cx)
     }
 
-    /// Returns true if a past stall or pause still lengthens a deadline. The node forgets it within ten minutes.
+    /// Returns true if a past stall or pause still lengthens a deadline. The node forgets it within three minutes.
     #[must_use]
     pub fn remembers_stall(&self) -> bool {
         self.cx
@@ -381,6 +381,12 @@ impl Ring {
     #[must_use]
     pub fn timing(&self) -> &Timing {
         &self.cx.timing
+    }
+
+    /// Returns how long the token of an idle ring is held now, unless corosync holds it.
+    #[must_use]
+    pub fn hold_time(&self) -> core::time::Duration {
+        self.cx.hold_time()
     }
 
     /// Returns true if the installed ring uses ringwright's extensions of Totem, which needs the agreement of all members.

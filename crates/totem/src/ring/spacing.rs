@@ -9,10 +9,10 @@ use core::time::Duration;
 use super::Target;
 use super::context::Context;
 use super::timers::Timer;
-use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, MARGIN, SMALL_CLUSTER};
+use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, MARGIN, RETRANSMIT_MIN, SMALL_CLUSTER};
 use crate::wire::Join;
 
-/// In a small ring, the pause before a token's next retransmission is the time since its first transmission, divided by this number.
+/// The pause before a token's next retransmission is the time since its first transmission, divided by this number.
 const RETRANSMIT_BACKOFF_DIVISOR: u32 = 16;
 /// If no JOIN has been read for this long, the socket is taken to be empty.
 const READ_PAUSE: Duration = Duration::from_millis(1);
@@ -106,15 +106,12 @@ impl Context {
         }
     }
 
-    /// Returns the time until the next retransmission of a token that was first sent `waited` ago. Early retransmissions make up for
-    /// losses. Later retransmissions become rarer, above all in a large ring, where every node would otherwise resend its token during each
-    /// slow rotation.
+    /// Returns the time until the next retransmission of a token that was first sent `waited` ago.
+    /// Early retransmissions make up for losses. Later retransmissions become rarer, because every
+    /// member resends its token during a slow rotation, which an overloaded ring can't afford.
     pub(super) fn retransmit_again(&self, waited: Duration) -> Duration {
-        let part = if self.deadlines().is_large() {
-            2
-        } else {
-            RETRANSMIT_BACKOFF_DIVISOR
-        };
-        (waited / part).clamp(self.timing.retransmit(), self.timing.token_retransmit)
+        let first = waited.max(RETRANSMIT_MIN).min(self.timing.retransmit());
+        let later = (waited / RETRANSMIT_BACKOFF_DIVISOR).max(self.deadlines().overload());
+        first.max(later).min(self.timing.token_retransmit)
     }
 }

@@ -368,7 +368,8 @@ impl Timing {
     #[must_use]
     pub fn pause_survived(&self) -> Duration {
         match (self.detection.unreachable, self.suspect_timeout()) {
-            (Duration::ZERO, _) | (_, None) => self.outage().saturating_sub(self.hold_time()),
+            (_, None) => self.outage().saturating_sub(self.hold),
+            (Duration::ZERO, _) => self.outage().saturating_sub(self.hold_time()),
             (unreachable, _) => unreachable,
         }
     }

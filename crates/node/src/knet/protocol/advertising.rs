@@ -22,6 +22,7 @@ const ROUTES_MAX: usize = 64;
 impl Knet {
     /// Schedules an early advertisement, because a route has changed.
     pub(super) fn advertise_soon(&mut self, now: Instant) {
+        self.routes_changed = now;
         let soon = if let Some(scaling) = self.config.scaling() {
             now + scaling.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
         } else {
@@ -54,8 +55,12 @@ impl Knet {
         self.next_review = now + BACKGROUND_INTERVAL;
         if is_due {
             self.last_routes = now;
-            self.next_routes =
-                now + scaling.map_or(BACKGROUND_INTERVAL, IntervalScaling::routes_interval);
+            // Repetitions make up for a lost packet, so they become rarer as the last change ages.
+            let longest = self.config.timing(0).ping_timeout;
+            let usual = ((now - self.routes_changed) / 8)
+                .min(longest)
+                .max(BACKGROUND_INTERVAL);
+            self.next_routes = now + scaling.map_or(usual, IntervalScaling::routes_interval);
         }
         let withdrawal = scaling.map(|scaling| scaling.routes_delay(self.hosts.len()));
         for index in 0..self.hosts.len() {

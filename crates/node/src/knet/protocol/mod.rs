@@ -62,6 +62,8 @@ pub struct Knet {
     resent: Resent,
     /// When this node last advertised its routes.
     last_routes: Instant,
+    /// When a route last changed, or a neighbour restarted.
+    routes_changed: Instant,
     /// When this node next advertises its routes.
     next_routes: Instant,
     /// When relay routes are next reported, and nodes without a link are pinged through their relays.
@@ -92,6 +94,7 @@ impl Knet {
             datagrams: Vec::new(),
             resent: Resent::default(),
             last_routes: Instant::ZERO,
+            routes_changed: now,
             next_routes: now,
             next_review: now,
             renumbered: VecDeque::new(),

@@ -25,7 +25,7 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
     });
     let unanswered = peers.quiet_for(view.now, wait, |_, it| it.unanswered_since());
     Observations {
-        has_majority: view.has_majority(),
+        has_majority: view.has_majority() && !peers.is_in_minority,
         was_away: outage_end(peers, view)
             .is_some_and(|at| view.now < at + view.timing.consensus * 2),
         broken_paths: u16::try_from(unanswered.len()).unwrap_or(u16::MAX),

@@ -13,13 +13,14 @@ use core::time::Duration;
 
 use ringwright_map::VecMap;
 
+use super::isolation;
 use super::signs::suspect;
 use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::{MonitoredHost, Peer, Peers, Sign};
 use crate::event::GatherReason;
 use crate::tuning::{
-    BACKGROUND_INTERVAL, DOUBLINGS_MAX, MARGIN, PING_INTERVAL, PROOF_PINGS, QUEUE_FACTOR,
-    SUCCESSORS,
+    BACKGROUND_INTERVAL, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PING_INTERVAL, PROOF_PINGS,
+    QUEUE_FACTOR, SUCCESSORS, WINDOW_MAX,
 };
 use crate::wire::Extension;
 use crate::{Instant, NodeId};
@@ -61,6 +62,7 @@ pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest
     for (&node, host) in &mut peers.monitored {
         // After a stall, the token may overtake the answers to the pings.
         if let (true, Some(asked), None) = (host.is_trusted, host.asked, host.answered)
+            && !peers.is_in_minority
             && view.lists.is_candidate(node)
         {
             note_answer(&mut peers.all, node, asked, view.now);
@@ -122,8 +124,18 @@ pub(in crate::detector) fn on_alive(peers: &mut Peers, now: Instant, node: NodeI
     if let Some(host @ MonitoredHost { answered: None, .. }) = peers.monitored.get_mut(&node)
         && let Some(asked) = host.asked
     {
-        host.answered = Some(now);
+        (host.answered, host.is_relayed) = (Some(now), false);
         note_answer(&mut peers.all, node, asked, now);
+    }
+}
+
+/// Records that knet vouches for a node. That isn't the time which the node's host takes to answer.
+pub(in crate::detector) fn on_relayed(peers: &mut Peers, now: Instant, node: NodeId) {
+    if let Some(host @ MonitoredHost { answered: None, .. }) = peers.monitored.get_mut(&node)
+        && host.asked.is_some()
+        && !peers.is_deaf
+    {
+        (host.answered, host.is_relayed) = (Some(now), true);
     }
 }
 
@@ -149,6 +161,9 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
         return;
     }
     let least = view.timing.detection.unreachable;
+    if is_deaf(peers, view, due) {
+        isolation::on_deafness(peers, view);
+    }
     let may_repeat =
         |since| now < since + least * QUEUE_FACTOR && now >= peers.told_overdue + least;
     if peers.overdue_since.is_none_or(may_repeat) {
@@ -161,15 +176,23 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
     }
     let waited = now.since(*peers.overdue_since.get_or_insert(now));
     for (&node, host) in &mut peers.monitored {
-        if host.answered.is_none() && view.lists.is_candidate(node) && waited < view.timing.token {
-            host.asked.get_or_insert(now);
-            view.decide(Verdict::Ping(node));
+        let is_open = host.answered.is_none() || host.is_relayed;
+        if is_open && view.lists.is_candidate(node) && waited < view.timing.token {
+            if host.answered.is_none() {
+                host.asked.get_or_insert(now);
+                view.decide(Verdict::Ping(node));
+            }
             // Pings are frequent at first, to make up for losses. They become rarer, since a long silence isn't caused by loss.
             peers.next_pings = Some(now + (waited / 32).clamp(PING_INTERVAL, PING_INTERVAL * 10));
         }
     }
     // If this process has woken up late, the answers may be waiting in its socket. So only the silence until `due` counts.
     for node in unreachable(peers, view, due) {
+        // This node is heard but hears nothing, and no queue was the reason. A link that flaps
+        // mustn't make the ring wait for a queue each time.
+        if is_heard(&peers.monitored[&node], view, due) {
+            peers.peer(node).deaf_until = now + WINDOW_MAX * LONG_MEMORY;
+        }
         suspect(
             peers,
             view,
@@ -178,6 +201,36 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
             GatherReason::Unreachable(node),
         );
     }
+}
+
+/// Returns how long a node's host may take to answer a ping.
+fn ping_timeout(peers: &Peers, view: &View<'_>, node: NodeId) -> Duration {
+    let known = peers.all.get(&node);
+    let usual = known.map_or(Duration::ZERO, |peer| peer.answer_time.get(view.now));
+    // A stalled host loses its leases in any case, so a longer wait would only be downtime.
+    let limit = view.queueing_max.unwrap_or(Duration::MAX);
+    let usual = usual.min(limit.max(view.latency.delay(view.now)));
+    view.timing.detection.unreachable.max(usual * MARGIN)
+}
+
+/// Returns true if a host's node has spoken shortly before `until`.
+fn is_heard(host: &MonitoredHost, view: &View<'_>, until: Instant) -> bool {
+    let recently = view.timing.detection.unreachable * HEARD_FACTOR;
+    host.spoke.is_some_and(|at| until < at + recently)
+}
+
+/// Returns true if no host has answered by `until`, and nothing else has arrived for as long as a
+/// host may take.
+fn is_deaf(peers: &Peers, view: &View<'_>, until: Instant) -> bool {
+    let received = peers.last_slow_reassembly.unwrap_or_default();
+    let received = received.max(peers.last_received);
+    let is_late = |(node, host): (&NodeId, &MonitoredHost)| {
+        let since = host.asked.filter(|_| host.is_trusted);
+        since.is_some_and(|at| until >= at.max(received) + ping_timeout(peers, view, *node))
+    };
+    let mut hosts = peers.monitored.values();
+    hosts.all(|host| host.answered.is_none() || host.is_relayed)
+        && peers.monitored.iter().any(is_late)
 }
 
 /// Returns the nodes whose hosts have been silent for too long since another host answered. Until then, this node's own link may be at
@@ -193,20 +246,16 @@ fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
     };
     let least = view.timing.detection.unreachable;
     let is_silent = |(node, host): &(&NodeId, &MonitoredHost)| {
-        let usual = peers
-            .all
-            .get(node)
-            .map_or(Duration::ZERO, |peer| peer.answer_time.get(view.now));
         let is_over = host
             .asked
             .map(|asked| asked.max(first_answer))
             .is_some_and(|since| {
-                // While the node itself is heard, only the path towards its host has a problem, which may be a queue.
-                let is_heard = host
-                    .spoke
-                    .is_some_and(|at| until < at + least * HEARD_FACTOR);
-                let factor = if is_heard { QUEUE_FACTOR } else { 1 };
-                until >= since + (least * factor).max(usual * MARGIN)
+                // While the node itself is heard, only the path towards its host has a problem,
+                // which may be a queue.
+                let was_deaf = peers.all.get(node).is_some_and(|it| until < it.deaf_until);
+                let may_be_queue = is_heard(host, view, until) && !was_deaf;
+                let factor = if may_be_queue { QUEUE_FACTOR } else { 1 };
+                until >= since + (least * factor).max(ping_timeout(peers, view, **node))
             });
         host.is_trusted && host.answered.is_none() && is_over && view.lists.is_candidate(**node)
     };

@@ -4,6 +4,7 @@
 use core::time::Duration;
 
 use super::hearing::outage_end;
+use super::isolation::misses_most;
 use crate::detector::observation::View;
 use crate::detector::peers::{Candidate, Peers, Sign};
 use crate::tuning::DOUBT_FACTOR;
@@ -67,17 +68,10 @@ impl Limits {
             .suspect_timeout()
             .map(|wait| deadlines.suspect_timeout(wait));
         let has_answers = peers.candidates.values().any(|it| peers.has_answered(it));
-        let is_missing = |(node, it): &(&NodeId, &Candidate)| {
-            view.is_member(**node)
-                && !peers.has_answered(it)
-                && !matches!(it.suspicion, Some((Sign::Refusal, _)))
-        };
-        let misses_most =
-            peers.candidates.iter().filter(is_missing).count() * 2 > view.members.len();
         let is_connected =
             has_answers || peers.monitored.values().any(|host| host.answered.is_some());
         // If a node is connected but misses most members, the fault is more likely its own (Dadgar, Phillips and Currey, "Lifeguard").
-        let doubt = DOUBT_FACTOR * u32::from(misses_most && is_connected);
+        let doubt = DOUBT_FACTOR * u32::from(is_connected && misses_most(peers, view));
         let doubts_until = peers.gather_began + suspect.unwrap_or_default() * doubt;
         // After a pause, the answers still wait in the socket. After an outage, libknet only uses its end of a link again after
         // about `consensus`.

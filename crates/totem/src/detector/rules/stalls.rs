@@ -13,6 +13,11 @@ use crate::wire::Join;
 /// Records since when each member that the next ring leaves out has been silent. If no member is left out, the token's loss was a false
 /// alarm, and the token timeout grows at once.
 pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
+    // The silence of most members is this node's own outage, and says nothing about them.
+    if peers.is_in_minority {
+        peers.token_lost_since = None;
+        return;
+    }
     let Peers {
         all,
         monitored: watched,
@@ -47,7 +52,7 @@ pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join: &Join) {
     let (now, peer) = (view.now, peers.peer(join.system_from));
     // Only a stall lengthens timeouts. A node that has stalled still believes that its old ring has the majority, unlike a node that has
-    // restarted or has excluded all other nodes. corosync sends no such flag, so its join list has to do. A silence beyond the longest
+    // restarted or was cut off. corosync sends no such flag, so its join list has to do. A silence beyond the longest
     // timeout is ignored, as it would have ended the ring in any case.
     let is_stall = join
         .observations

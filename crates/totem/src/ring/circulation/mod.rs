@@ -18,7 +18,7 @@ use super::timers::Timer;
 use super::window::{InsertResult, WINDOW_MAX, Window};
 use crate::detector::Observation;
 use crate::event::Event;
-use crate::tuning::REQUESTS_RESENT;
+use crate::tuning::{BACKGROUND_INTERVAL, MARGIN, REQUESTS_RESENT, RETRANSMIT_MIN};
 use crate::wire::{ENCAPSULATED, Extension, Frame, RTR_MAX, RetransmitRequest, SenderLease, Token};
 use crate::{Instant, NodeId};
 
@@ -66,6 +66,8 @@ pub(super) struct Circulation {
     held: bool,
     /// The longest recent rotation in which the token was held. It shrinks by a sixteenth with each further such rotation.
     slowest_held_rotation: Duration,
+    /// Until this time, a busy ring expects to lose its token, because it has lately done so.
+    lossy_until: Instant,
     /// The sequence numbers that this node resent when it last answered retransmission requests.
     resent: Vec<u32>,
     /// When this node last answered retransmission requests.
@@ -203,6 +205,8 @@ impl Circulation {
         }
         if self.held {
             self.slowest_held_rotation = silence.max(self.slowest_held_rotation * 15 / 16);
+        } else if silence >= cx.timing.retransmit() && token.sender_lease.is_some() {
+            self.lossy_until = cx.now + BACKGROUND_INTERVAL;
         }
         cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
@@ -252,7 +256,7 @@ impl Circulation {
         match self.held {
             false => Duration::ZERO,
             true if cx.detector.modes.advertised.is_corosync(cx.ring_id.rep) => cx.timing.hold,
-            true => cx.timing.hold_time(),
+            true => cx.hold_time(),
         }
     }
 
@@ -262,6 +266,11 @@ impl Circulation {
     /// in one rotation would look like a failed node.
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
+        // On a busy ring, each lost token would cost the time of many rotations.
+        if !self.held && cx.now < self.lossy_until {
+            let late = cx.detector.latency.usual_rotation() * MARGIN;
+            return late.max(RETRANSMIT_MIN).min(again);
+        }
         let rest = self.hold_time(cx);
         let loses = !is_rep(cx) && self.slowest_held_rotation > rest + again * 2;
         let after = if loses { again } else { rest + again };
@@ -285,6 +294,8 @@ impl Circulation {
         }
         // Once all members have a message, no member keeps it. A request for it would stay in the token for ever.
         token.rtr.retain(|it| Seq(it.seq).follows(window.freed()));
+        sort_requests(token, window);
+        let has_overflowed = self.flow.shows_overflow(&cx.timing, token);
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
         let answered = if self.may_resend(cx) {
             self.answer_requests(cx, token, window, allowed)
@@ -309,12 +320,11 @@ impl Circulation {
         if self.idle_visits.is_some() && waiting > 0 {
             (self.idle_visits, self.held) = (Some(0), false);
         }
-        let missed = !token.rtr.is_empty() || answered > 0;
         request_missing(cx, token, window);
         self.flow
             .account(&cx.timing, token, answered + sent, waiting);
         let used_all = sent > 0 && sent == allowed;
-        self.flow.adapt(&cx.timing, missed, used_all);
+        self.flow.adapt(&cx.timing, has_overflowed, used_all);
         // The token only overtakes messages after a full burst. With less to send, an earlier token only means more visits.
         if used_all && sent >= cx.timing.max_messages {
             sent / 2
@@ -348,7 +358,6 @@ impl Circulation {
         let resent_before = core::mem::take(&mut self.resent);
         let mut answered = 0;
         self.answered = cx.now;
-        sort_requests(token, window);
         token.rtr.retain(|request| {
             let may_answer =
                 request.ring_id == cx.ring_id && answered < allowed && self.budget.has_bytes_left();
@@ -479,7 +488,7 @@ impl Circulation {
             token.header.node = cx.me;
             self.hop.last_token = cx.encode_token(&token);
             cx.start(Timer::TokenRetransmit, self.retransmit_after(cx));
-            let rest = cx.timing.hold_time();
+            let rest = cx.hold_time();
             cx.start(Timer::Hold, rest);
             // Send a merge announcement that is due soon together with the token, so that this node and its successor wake up
             // only once.

@@ -10,8 +10,11 @@ mod length;
 pub(super) use self::budget::{Budget, Rotation};
 pub(super) use self::length::PacketLength;
 use crate::timing::Timing;
-use crate::tuning::GROWTH_DIVISOR;
-use crate::wire::Token;
+use crate::tuning::{GROWTH_DIVISOR, LOSSES_IN_A_ROW};
+use crate::wire::{RTR_MAX, RetransmitRequest, Token};
+
+/// A burst has overflowed a queue if more than this fraction of its packets is requested again.
+const OVERFLOW_DIVISOR: usize = 3;
 
 /// This node's contribution to the token's counters at the last visit, and how much it may send at the next.
 #[derive(Clone, Debug, Default)]
@@ -75,11 +78,27 @@ impl Flow {
         self.backlog = waiting;
     }
 
-    /// Adapts the next burst: it grows while visits use all that they may send, and shrinks at once when a node misses messages,
-    /// because the buffers of slow hosts overflow.
-    pub(super) fn adapt(&mut self, timing: &Timing, missed: bool, used_all: bool) {
+    /// Returns true if the token's requests suggest that a burst has overflowed a queue, which
+    /// drops packets in a row or a large part of them. Shorter bursts don't help against the
+    /// scattered losses of a bad cable. corosync's requests are unsorted, so all of them count.
+    pub(super) fn shows_overflow(&self, timing: &Timing, token: &Token) -> bool {
+        let (requests, run) = (&token.rtr, usize::from(LOSSES_IN_A_ROW));
+        if token.sender_lease.is_none() {
+            return !requests.is_empty();
+        }
+        let is_run = |row: &[RetransmitRequest]| {
+            row[run - 1].seq.wrapping_sub(row[0].seq) < LOSSES_IN_A_ROW.into()
+        };
+        let burst = self.burst.max(timing.max_messages) as usize;
+        requests.len() >= (burst / OVERFLOW_DIVISOR + 1).min(RTR_MAX)
+            || requests.windows(run).any(is_run)
+    }
+
+    /// Adapts the next burst: it grows while visits use all that they may send, and shrinks at once
+    /// after an overflow.
+    pub(super) fn adapt(&mut self, timing: &Timing, has_overflowed: bool, used_all: bool) {
         let burst = self.burst.max(timing.max_messages);
-        if missed {
+        if has_overflowed {
             // Several tokens report the same loss.
             if burst > timing.max_messages {
                 self.ceiling = burst;
