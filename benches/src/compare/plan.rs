@@ -234,7 +234,11 @@ impl PlanOptions {
             Study::TradeOff => {
                 // On a quiet network no timeout is ever too short.
                 let networks = if profile.is_quiet() {
-                    vec![profile.with_stalls(), profile.with_loss()]
+                    vec![
+                        profile.with_stalls(),
+                        profile.with_pauses(),
+                        profile.with_loss(),
+                    ]
                 } else {
                     vec![profile]
                 };

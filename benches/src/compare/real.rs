@@ -300,6 +300,7 @@ impl Driver for RealCluster<'_> {
                     self.processes.get_mut(&node).map(Child::wait);
                     self.start(node);
                 }
+                ScriptCommand::Pause(node) => self.signal(node, Signal::SIGSTOP),
                 ScriptCommand::Stall(node) => self.set_stalled(node, true),
                 ScriptCommand::Resume(node) => self.set_stalled(node, false),
                 ScriptCommand::Link {

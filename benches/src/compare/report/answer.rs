@@ -66,6 +66,13 @@ pub(super) fn describe_scenarios(
         scenario.description(),
         ranking(shown, median, table::seconds)
     ));
+    if *scenario == Scenario::Cut {
+        let median = |summary: &Summary| Some(summary.cut_off_times().median());
+        document.text(format!(
+            "The time until that node gives up quorum, or with gossip sees no majority, is {}.",
+            ranking(shown, median, table::seconds)
+        ));
+    }
     for ours in runs.protocols.iter().filter(|it| it.is_ours()) {
         let defeat = |(scenario, runs): &(Scenario, Runs<'_>)| {
             Some(format!(

@@ -68,6 +68,27 @@ pub(super) fn add_scenarios(
             ]);
             times.row(row);
         }
+        if scenario == Scenario::Cut {
+            for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
+                let sample = summary.cut_off_times();
+                let mut row = vec![
+                    only_in_first_row(index, &"cut-off-side"),
+                    protocol.name.clone(),
+                ];
+                row.extend(
+                    [sample.median(), sample.percentile(99), sample.max()].map(table::seconds),
+                );
+                row.extend([
+                    String::new(),
+                    String::new(),
+                    String::new(),
+                    summary.runs().to_string(),
+                ]);
+                times.row(row);
+            }
+            let text = "the same cut, until that node gives up quorum (gossip: sees no majority)";
+            legend.row(vec!["cut-off-side".into(), text.into()]);
+        }
     }
     document.text(format!("The network has {profile}."));
     if explains {
@@ -240,14 +261,21 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
             f64::from(profile.loss_permille) / 10.0,
         ) {
             (0, loss) => format!("{loss} % loss"),
+            (_, 0.0) if profile.pauses_process => "processes that pause".into(),
             (_, 0.0) => "hosts that stall".into(),
             (_, loss) => format!("stalls and {loss} % loss"),
         };
+        // The limit holds for detectors that only have silence to go by.
         lines.push(best_possible(nodes, &runs));
         panels.push((heading, lines));
         let caption = format!(
-            "Each row covers up to {} hours, with {profile}.",
-            table::three_digits(hours)
+            "Each row covers up to {} hours, with {profile}.{}",
+            table::three_digits(hours),
+            if profile.pauses_process {
+                " The fast mode pings the host of a silent process. The other protocols have no such input."
+            } else {
+                ""
+            }
         );
         tables.extend([Block::Text(caption), Block::Table(rows)]);
     }
@@ -256,7 +284,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
     );
     let chart = trade_off_chart(
         subtitle,
-        [runs.names(), vec!["best possible under stalls".into()]].concat(),
+        [runs.names(), vec!["best possible by silence".into()]].concat(),
         panels,
     );
     document

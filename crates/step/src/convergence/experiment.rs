@@ -79,6 +79,10 @@ pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measu
             .apply_scenario(trial.scenario)
             .map(|it| it.as_secs_f64());
         measurement.fault = experiment.period();
+        if trial.scenario == Scenario::Cut {
+            let time = experiment.views.time_to_give_up(experiment.victims[0]);
+            measurement.cut_off_seconds = time.map(|it| it.as_secs_f64());
+        }
     }
     measurement
 }
@@ -188,6 +192,7 @@ impl<'a> Experiment<'a> {
             Scenario::Join => self.start(&[victim]),
             Scenario::Leave => self.end(ScriptCommand::Leave(victim), Role::Leaving),
             Scenario::Kill => self.end(ScriptCommand::Crash(victim), Role::Gone),
+            Scenario::Hang => self.end(ScriptCommand::Pause(victim), Role::Gone),
             Scenario::PowerFailure => self.switch_off(&[victim]),
             Scenario::LinkFailure if self.driver.preferred_link().is_some() => {
                 return self.fail_link(victim);
@@ -212,6 +217,11 @@ impl<'a> Experiment<'a> {
         self.pass(SETTLE_TIME);
         let until = self.driver.now() + self.waits.quorum;
         while (self.views.lacks_quorum() || self.views.is_quorum_pending()) && self.step(until) {}
+        // Gossip has no quorum to wait for, but the view of the node that is cut off still shrinks.
+        let until = agreed + self.waits.reconnect * LINK_CHANGE_INTERVALS;
+        while scenario == Scenario::Cut && self.views.is_gossip_outdated(victim) && self.step(until)
+        {
+        }
         Some(agreed.saturating_sub(from))
     }
 
@@ -381,7 +391,11 @@ impl<'a> Experiment<'a> {
             PlannedAction::Commands(commands) => self.apply(&commands),
             PlannedAction::Stall(node, length) if self.views.can_stall(node) => {
                 self.views.set_stalled(node, true, now);
-                self.apply(&[ScriptCommand::Stall(node)]);
+                self.apply(&[if self.profile.pauses_process {
+                    ScriptCommand::Pause(node)
+                } else {
+                    ScriptCommand::Stall(node)
+                }]);
                 self.plan(now + length, PlannedAction::Resume(node));
             }
             // The scenario has already done something else to this node.

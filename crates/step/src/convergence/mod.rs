@@ -36,7 +36,7 @@ pub trait Driver {
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
 
-    /// Applies these commands at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Stall`, `Resume` and `Link`.
+    /// Applies these commands at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Pause`, `Stall`, `Resume` and `Link`.
     fn apply(&mut self, commands: &[ScriptCommand]);
 
     /// Runs until a node reports something. Returns `None` if the clock reaches `until` first.
@@ -138,6 +138,10 @@ pub struct Measurement {
     /// [lasting](Scenario::is_lasting) fault the total time without such a view. `None` if the views didn't converge within the
     /// limit, whether after the fault or already when the cluster started.
     pub seconds: Option<f64>,
+    /// Seconds until the node that a [cut](Scenario::Cut) has hit gives up quorum. For gossip, it is
+    /// the time until that node's view has at most half of the nodes. `None` if that never happened.
+    #[serde(default)]
+    pub cut_off_seconds: Option<f64>,
     /// The id of the node that a fault of one node has hit.
     pub victim: u32,
     /// What happened while the cluster was idle.

@@ -27,6 +27,9 @@ pub struct Profile {
     pub stall_interval_s: u32,
     /// The longest stall in ms. Lengths are spread evenly on a logarithmic scale from 10 ms to this.
     pub stall_max_ms: u32,
+    /// True if a stall only pauses the node's process, so that its host still answers pings.
+    #[serde(default)]
+    pub pauses_process: bool,
     /// The processor time that each datagram costs.
     pub processor: ProcessorCost,
 }
@@ -39,6 +42,7 @@ impl Profile {
         loss_permille: 0,
         stall_interval_s: 0,
         stall_max_ms: 5000,
+        pauses_process: false,
         processor: ProcessorCost::USUAL,
     };
     /// Virtual machines that stall now and then, as they do during snapshots and live migrations.
@@ -73,6 +77,16 @@ impl Profile {
         Self {
             stall_interval_s,
             ..self
+        }
+    }
+
+    /// Returns this network with processes that pause as the hosts of [`Profile::VM`] stall. Source:
+    /// the experiments in Dadgar, Phillips and Currey, "Lifeguard" (2018).
+    #[must_use]
+    pub fn with_pauses(self) -> Self {
+        Self {
+            pauses_process: true,
+            ..self.with_stalls()
         }
     }
 
@@ -132,11 +146,16 @@ impl fmt::Display for Profile {
             loss => write!(f, ", {} % loss", f64::from(loss) / 10.0)?,
         }
         let longest = thousandth(self.stall_max_ms);
+        let what = if self.pauses_process {
+            "process pauses"
+        } else {
+            "host stalls"
+        };
         match self.stall_interval_s {
             0 => f.write_str(", and no stalls"),
             interval => write!(
                 f,
-                ", and each host stalls for 0.01 to {longest} s every {interval} s on average"
+                ", and each {what} for 0.01 to {longest} s every {interval} s on average"
             ),
         }
     }

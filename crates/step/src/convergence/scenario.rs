@@ -26,6 +26,8 @@ pub enum Scenario {
     Leave,
     /// One node's process is killed, while its host stays reachable.
     Kill,
+    /// One node's process stops running for good, while its host stays reachable.
+    Hang,
     /// One node's machine loses power, so that it is silent towards a quorum device's server too.
     PowerFailure,
     /// One node is cut off from the other nodes. It goes on running, and still reaches a quorum device's server.
@@ -54,11 +56,12 @@ pub enum Scenario {
 
 impl Scenario {
     /// All scenarios; the lasting faults come last.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         Self::ColdStart,
         Self::Join,
         Self::Leave,
         Self::Kill,
+        Self::Hang,
         Self::PowerFailure,
         Self::Cut,
         Self::LinkFailure,
@@ -81,6 +84,7 @@ impl Scenario {
             Self::Join => "join",
             Self::Leave => "leave",
             Self::Kill => "kill",
+            Self::Hang => "hang",
             Self::PowerFailure => "power-failure",
             Self::Cut => "cut",
             Self::LinkFailure => "link-failure",
@@ -104,6 +108,7 @@ impl Scenario {
             Self::Join => "a node starts and joins the others",
             Self::Leave => "a node is stopped in order",
             Self::Kill => "a node's process is killed",
+            Self::Hang => "a node's process hangs",
             Self::PowerFailure => "a node loses power",
             Self::Cut => "a node is cut off from the others",
             Self::LinkFailure => "one link of a node fails",

@@ -266,7 +266,7 @@ impl Simulation {
     fn token_lost_since(&self, node: NodeId) -> Option<Duration> {
         let ring = self.world.node(node)?.engine().ring();
         let last = ring.visits()?.accepted.since(Instant::ZERO);
-        let usual = ring.timing().hold_time() * 3 / 2 + ring.conditions().delay;
+        let usual = ring.hold_time() * 3 / 2 + ring.conditions().delay;
         (self.now().saturating_sub(last) > usual).then_some(last)
     }
 }

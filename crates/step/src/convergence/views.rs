@@ -45,6 +45,8 @@ struct ObservedNode {
     ring: Spans,
     /// The times in which the node reported quorum.
     quorum: Spans,
+    /// Since when the node has lacked quorum or, with gossip, a view of most nodes.
+    gave_up: Option<Duration>,
     /// The healthy nodes that have dropped this node. It is listed itself if it has lost sight of the majority.
     dropped_by: BTreeSet<NodeId>,
 }
@@ -52,6 +54,10 @@ struct ObservedNode {
 impl ObservedNode {
     fn is_healthy(&self) -> bool {
         matches!(self.role, Role::Healthy | Role::Restarting)
+    }
+
+    fn set_majority(&mut self, has_majority: bool, at: Duration) {
+        self.gave_up = self.gave_up.or(Some(at)).filter(|_| !has_majority);
     }
 }
 
@@ -137,6 +143,16 @@ impl Views {
             .any(|it| it.quorum.since().is_some() && (it.synchronised.is_none() || is_outdated(it)))
     }
 
+    /// Returns true if the views are those of gossip, and this node still sees most nodes.
+    pub(super) fn is_gossip_outdated(&self, id: NodeId) -> bool {
+        !self.has_rings && self.nodes[&id].gave_up.is_none()
+    }
+
+    /// Returns [`Measurement::cut_off_seconds`](super::Measurement::cut_off_seconds) for a node.
+    pub(super) fn time_to_give_up(&self, id: NodeId) -> Option<Duration> {
+        Some(self.nodes[&id].gave_up?.saturating_sub(self.period_start?))
+    }
+
     /// Returns since when all healthy nodes have had the same, correct view; `None` if they don't.
     pub(super) fn agreed_since(&self) -> Option<Duration> {
         self.agreement.since()
@@ -155,7 +171,10 @@ impl Views {
             change,
         } = report;
         let since = match change {
-            Change::Quorum(has_quorum) => return self.node(id).quorum.set(has_quorum, at),
+            Change::Quorum(has_quorum) => {
+                self.node(id).set_majority(has_quorum, at);
+                return self.node(id).quorum.set(has_quorum, at);
+            }
             Change::Synchronised => {
                 self.node(id).synchronised = Some(at);
                 return;
@@ -170,6 +189,10 @@ impl Views {
             }
             Change::View { members, ring } => {
                 self.has_rings |= ring.is_some();
+                if ring.is_none() {
+                    let sees_most = 2 * members.len() > self.nodes.len();
+                    self.node(id).set_majority(sees_most, at);
+                }
                 let view_id = view_id(&members, ring);
                 if self.period_start.is_some() && self.nodes[&id].is_healthy() {
                     self.seen.insert(view_id);

@@ -21,6 +21,8 @@ enum NamedProfile {
     Lan,
     /// Virtual machines, each of which stalls for 0.01 to 5 s four times an hour
     Vm,
+    /// Processes that pause like the machines of `vm`, while their kernels go on
+    Pauses,
     /// Three regions, with a round trip of 60 ms between them
     Regions,
     /// A network that loses 10 % of all packets
@@ -60,6 +62,7 @@ impl NetworkOptions {
         let named = match self.network {
             NamedProfile::Lan => Profile::LAN,
             NamedProfile::Vm => Profile::VM,
+            NamedProfile::Pauses => Profile::LAN.with_pauses(),
             NamedProfile::Regions => Profile::REGIONS,
             NamedProfile::Lossy => Profile::LOSSY,
         };
@@ -150,6 +153,11 @@ impl Summary {
     /// Returns the times until the views agreed. A run in which they never did counts as infinite.
     pub fn times(&self) -> Sample {
         self.sample(|it| it.seconds.unwrap_or(f64::INFINITY))
+    }
+
+    /// Returns the times until a node that was cut off gave up; infinite where it never did.
+    pub fn cut_off_times(&self) -> Sample {
+        self.sample(|it| it.cut_off_seconds.unwrap_or(f64::INFINITY))
     }
 
     /// Returns the median, the 99th percentile and the maximum of the times, as cells of a table.
