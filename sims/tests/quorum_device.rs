@@ -22,7 +22,8 @@ fn settings(nodes: u32, algorithm: &str, [device, net]: [&str; 2], seed: u64) ->
         ""
     };
     let conf = format!(
-        "totem {{\n  version: 2\n  transport: udpu\n}}\nnodelist {{\n{listed}}}\nquorum {{\n  provider: corosync_votequorum\n  \
+        "totem {{\n  version: 2\n  cluster_name: c\n  transport: udpu\n}}\nnodelist {{\n{listed}}}\n\
+         quorum {{\n  provider: corosync_votequorum\n  \
          device {{\n    model: net\n    {votes}\n{device}    net {{\n{net}      host: 10.9.9.9\n      algorithm: {algorithm}\n    }}\n  }}\n}}\n"
     );
     let setup = Setup::from_conf(&conf, Implementation::Corosync3_1_7, &BTreeMap::new());

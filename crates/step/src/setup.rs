@@ -47,11 +47,11 @@ pub struct Machine {
 }
 
 impl Machine {
-    /// Returns true if the machine's corosync.conf configures a quorum device of the model `net`.
+    /// Returns true if the machine's corosync.conf configures a quorum device, and
+    /// `corosync-qdevice` starts with it.
     pub fn has_quorum_device(&self) -> bool {
         // Parsing is too slow for every run of a sweep, and most files have no device.
-        self.conf.contains("device")
-            && self.config().cmap.text("quorum.device.model") == Some("net")
+        self.conf.contains("device") && ringwright_conf::lint::device_starts(&self.config())
     }
 
     /// Parses its corosync.conf, whether or not a daemon would accept it.

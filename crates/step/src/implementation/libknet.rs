@@ -17,8 +17,11 @@ use ringwright_totem::{Instant, NodeId, Target};
 const TICK: Duration = Duration::from_millis(200);
 /// The time from the start to the first check.
 const FIRST_TICK: Duration = Duration::from_millis(100);
-/// The factor by which a link's timeout is longer just after it was down; it decreases by one each second.
-const BACKOFF: u64 = 10;
+/// The factor by which a link's timeout is longer after it was down. Each adjustment lowers it by
+/// one.
+const BACKOFF: u32 = 10;
+/// The interval at which libknet adjusts the timeouts of all links: every fifth check.
+const ADJUSTMENT_INTERVAL: Duration = Duration::from_secs(1);
 /// The size of the IP and UDP headers and of the longest knet header.
 const HEADERS: u16 = 28 + 26;
 /// The maximum size of an IP packet on Ethernet.
@@ -35,6 +38,8 @@ pub(crate) struct Libknet {
     me: u16,
     /// The time at which the daemon started, from which the ticks are counted.
     started: Instant,
+    /// The time of the next adjustment of the links' timeouts.
+    adjust_at: Instant,
     /// How the links for a message are chosen: `link_mode`.
     mode: LinkMode,
     /// The fixed packet size in bytes from `knet_mtu`. If it is set, paths aren't measured.
@@ -72,8 +77,10 @@ struct Link {
     ponged: Option<Instant>,
     /// The network has refused a datagram: the link goes down at the next check, and answers no pings until then.
     is_refused: bool,
-    /// The time at which the link was created or last went down. Its timeout shrinks from then on; see [`BACKOFF`].
-    since: Instant,
+    /// The factor that the next adjustment lowers by one, and then applies; see [`BACKOFF`].
+    backoff: u32,
+    /// The factor by which the link's timeout is longer at present.
+    applied_backoff: u32,
     /// The state of path MTU discovery.
     path: Path,
 }
@@ -103,7 +110,7 @@ struct Search {
 }
 
 impl Link {
-    fn new(now: Instant, node: NodeId, settings: conf::Link, address: SocketAddr) -> Self {
+    fn new(node: NodeId, settings: conf::Link, address: SocketAddr) -> Self {
         Self {
             node,
             settings,
@@ -113,16 +120,15 @@ impl Link {
             pinged: None,
             ponged: None,
             is_refused: false,
-            since: now,
+            backoff: BACKOFF,
+            applied_backoff: BACKOFF,
             path: Path::default(),
         }
     }
 
     /// Returns the silence after which the link is down.
-    fn timeout(&self, now: Instant) -> Duration {
-        let times = BACKOFF.saturating_sub(now.since(self.since).as_secs());
-        let times = u32::try_from(times.max(1)).unwrap_or(1);
-        self.settings.ping_timeout * times
+    fn timeout(&self) -> Duration {
+        self.settings.ping_timeout * self.applied_backoff
     }
 
     fn next_ping(&self) -> Instant {
@@ -132,7 +138,7 @@ impl Link {
 
     /// Returns the time of the link's next check.
     fn deadline(&self, now: Instant) -> Instant {
-        let silence = self.ponged.map(|at| at + self.timeout(now));
+        let silence = self.ponged.map(|at| at + self.timeout());
         let refusal = self.is_refused.then_some(now);
         let search = self.path.search.map(|search| search.until);
         let next_search = self.path.next.filter(|_| self.is_up && search.is_none());
@@ -142,11 +148,14 @@ impl Link {
             .fold(self.next_ping(), Instant::min)
     }
 
-    fn take_down(&mut self, now: Instant) {
-        let (node, address, pinged) = (self.node, self.address, self.pinged);
+    /// Resets the link. Its short timeout stays until the next adjustment. If pings are further
+    /// apart than that timeout, the link therefore loses each pong again for up to a second, which
+    /// is long enough to break a ring (`findings/corosync-knet-short-token.sh`).
+    fn take_down(&mut self) {
         *self = Self {
-            pinged,
-            ..Self::new(now, node, self.settings.clone(), address)
+            pinged: self.pinged,
+            applied_backoff: self.applied_backoff,
+            ..Self::new(self.node, self.settings.clone(), self.address)
         };
     }
 
@@ -167,6 +176,7 @@ impl Libknet {
         let mut libknet = Self {
             me: u16::try_from(me.0).unwrap_or(u16::MAX),
             started: now,
+            adjust_at: now + FIRST_TICK + ADJUSTMENT_INTERVAL,
             mode: knet.mode,
             size: None,
             measured_every: knet.pmtud_interval,
@@ -176,12 +186,12 @@ impl Libknet {
             parts: BTreeMap::new(),
             outputs: VecDeque::new(),
         };
-        libknet.reconfigure(now, me, knet);
+        libknet.reconfigure(me, knet);
         libknet
     }
 
     /// Applies changed links. Unchanged links keep their state.
-    pub(crate) fn reconfigure(&mut self, now: Instant, me: NodeId, knet: &conf::Knet) {
+    pub(crate) fn reconfigure(&mut self, me: NodeId, knet: &conf::Knet) {
         (self.mode, self.size) = (knet.mode, knet.mtu);
         let mut old_links = std::mem::take(&mut self.links);
         for (&node, addresses) in knet.nodes.iter().filter(|(node, _)| **node != me) {
@@ -193,7 +203,7 @@ impl Libknet {
                 };
                 let kept = old_links.iter().position(same);
                 let kept = kept.map(|index| old_links.swap_remove(index));
-                let link = Link::new(now, node, settings.clone(), address);
+                let link = Link::new(node, settings.clone(), address);
                 self.links.push(Link {
                     settings: settings.clone(),
                     ..kept.unwrap_or(link)
@@ -226,7 +236,9 @@ impl Libknet {
 
     /// Returns the tick of the next action.
     pub(crate) fn poll_timeout(&self, now: Instant) -> Option<Instant> {
-        let next = self.links.iter().map(|link| link.deadline(now)).min()?;
+        let backs_off = self.links.iter().any(|link| link.backoff > 1);
+        let deadlines = self.links.iter().map(|link| link.deadline(now));
+        let next = deadlines.chain(backs_off.then_some(self.adjust_at)).min()?;
         let first = self.started + FIRST_TICK;
         let ticks = next
             .max(now)
@@ -250,13 +262,21 @@ impl Libknet {
 
     /// Takes down silent or refused links, and sends the pings and MTU probes that are due.
     fn on_tick(&mut self, now: Instant) {
+        if self.adjust_at <= now {
+            let missed = now.since(self.adjust_at).as_secs();
+            self.adjust_at = self.adjust_at + ADJUSTMENT_INTERVAL + Duration::from_secs(missed);
+            for link in &mut self.links {
+                link.backoff = (link.backoff - 1).max(1);
+                link.applied_backoff = link.backoff;
+            }
+        }
         for index in 0..self.links.len() {
             let link = &mut self.links[index];
             let is_silent = link
                 .ponged
-                .is_some_and(|at| now.since(at) >= link.timeout(now));
+                .is_some_and(|at| now.since(at) >= link.timeout());
             if is_silent || link.is_refused {
-                link.take_down(now);
+                link.take_down();
                 self.update_payload();
             }
             let link = &mut self.links[index];
@@ -303,7 +323,7 @@ impl Libknet {
         if !link.is_up || self.size.is_some() {
             return;
         }
-        let until = now + link.timeout(now);
+        let until = now + link.timeout();
         let search = match link.path.search {
             Some(search) if search.until > now => return,
             Some(Search { good, tried, .. }) if tried > good + 1 => Search {
@@ -337,7 +357,7 @@ impl Libknet {
     /// Handles the reply to an MTU probe of this size, and continues the search with a larger probe.
     fn reply(&mut self, now: Instant, index: usize, size: u16) {
         let link = &mut self.links[index];
-        let until = now + link.timeout(now);
+        let until = now + link.timeout();
         let Some(search) = &mut link.path.search else {
             return;
         };

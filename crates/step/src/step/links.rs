@@ -161,7 +161,7 @@ impl Step {
         self.note_timers(config, knet);
         let Some(knet) = knet else { return };
         if let Some(libknet) = self.host(id).libknet() {
-            libknet.reconfigure(now, config.me(), knet);
+            libknet.reconfigure(config.me(), knet);
         } else if let Some(node) = self.host(id).responsive_node() {
             node.reconfigure_links(now, settings(config, knet));
         }
