@@ -306,6 +306,73 @@ fn a_quorum_device_votes_for_the_survivor_of_a_power_failure_but_for_the_lowest_
     }
 }
 
+/// Source: corosync 3.1.7 and corosync-qdevice 3.0.3 served after 2.3 s with the short timeouts.
+/// With `lms` and one vote, as in Red Hat's guide, only node 1 had quorum after it was cut off.
+#[test]
+fn a_quorum_device_follows_its_keys() {
+    let outages = |keys: &str, algorithm: &str, scenario| {
+        let conf = format!(
+            "{}quorum {{\n device {{\n model: net\n {keys}\n net {{\n host: 10.9.9.9\n \
+             algorithm: {algorithm}\n}}\n}}\n}}\n",
+            TotemCluster::with_key(&conf(2), "token", 1000)
+        );
+        let cluster = TotemCluster::new(&conf, Implementation::Corosync3_1_7).unwrap();
+        [0, 1, 2, 3].map(|seed| {
+            let measured = cluster.measure(&trial(scenario, Profile::LAN, seed));
+            (measured.victim, measured.fault.outage.unwrap())
+        })
+    };
+    let short = "votes: 1\n timeout: 1000\n sync_timeout: 3000";
+    for (_, outage) in outages(short, "ffsplit", Scenario::PowerFailure) {
+        assert!(outage.without_quorum <= 0.0, "{outage:?}");
+        assert!(
+            (2.0..2.4).contains(&outage.until_synchronised),
+            "{outage:?}"
+        );
+    }
+    for (victim, outage) in outages("votes: 1", "lms", Scenario::Cut) {
+        let sides = [outage.victim_has_quorum, outage.ends_without_quorum];
+        assert_eq!(sides, [victim == 1; 2], "{outage:?}");
+    }
+    // With `ffsplit`, corosync-qdevice exits unless it has exactly one vote.
+    for (_, outage) in outages("votes: 2", "ffsplit", Scenario::PowerFailure) {
+        assert!(outage.ends_without_quorum, "{outage:?}");
+    }
+}
+
+/// Source: two idle nodes of corosync 3.1.7 lost each other ten times in 90 s with a `token` of 300
+/// or 390. Both nodes count as excluded each time.
+#[test]
+fn a_short_token_on_knet_splits_idle_corosyncs_every_nine_seconds() {
+    for (token, exclusions) in [(300, 18..=22), (390, 18..=22), (500, 0..=0)] {
+        let conf = TotemCluster::with_key(&conf(2), "token", token);
+        let cluster = TotemCluster::new(&conf, Implementation::Corosync3_1_7).unwrap();
+        let idle = cluster
+            .measure(&Trial {
+                idle_seconds: 90,
+                ..trial(Scenario::Cut, Profile::LAN, 0)
+            })
+            .idle;
+        assert!(exclusions.contains(&idle.exclusions), "{token}: {idle:?}");
+    }
+}
+
+/// Source: corosync 3.1.7 needed 6.4, 6.6, 2.1, 2.2 and 6.9 s after the loss of nodes 1 to 5.
+#[test]
+fn corosyncs_heartbeat_cuts_consensus_short_if_a_node_in_the_middle_of_the_ring_is_lost() {
+    let keys = "totem {\n transport: udpu\n token: 2000\n heartbeat_failures_allowed: 2\n}\n";
+    let cluster = TotemCluster::new(&(conf(5) + keys), Implementation::Corosync3_1_7).unwrap();
+    for seed in 0..20 {
+        let measured = cluster.measure(&trial(Scenario::PowerFailure, Profile::LAN, seed));
+        let seconds = if matches!(measured.victim, 3 | 4) {
+            1.9..2.8
+        } else {
+            5.9..6.9
+        };
+        assert!(seconds.contains(&measured.seconds.unwrap()), "{measured:?}");
+    }
+}
+
 #[test]
 fn a_second_link_turns_a_lost_node_into_a_short_stop() {
     let add_link = |conf: String, node| {

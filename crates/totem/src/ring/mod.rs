@@ -606,6 +606,10 @@ impl Ring {
                 self.cx.repeat_join(has_consensus);
             }
             Timer::Detector => self.observe(Observation::Timeout),
+            // Only the model of corosync gets here. It takes this timer for its consensus timeout.
+            Timer::Heartbeat if matches!(self.phase, Phase::Gather(_)) => {
+                self.observe(Observation::Timeout);
+            }
             Timer::TokenLoss | Timer::Heartbeat => self.on_token_loss(),
             Timer::TokenRetransmit => match &mut self.phase {
                 Phase::Commit(phase) => phase.retransmit(&mut self.cx),

@@ -395,6 +395,11 @@ impl Timing {
         }
     }
 
+    /// Returns true if this timing is the result of [`Timing::as_corosync`].
+    pub(crate) fn simulates_corosync(&self) -> bool {
+        self.patience == Some(Cause::Corosync)
+    }
+
     /// Makes each ring count its messages, tokens and changes of the sender lease from `origin`
     /// instead of 0, so that tests reach the counters' wrap. All nodes need the same value.
     #[doc(hidden)]

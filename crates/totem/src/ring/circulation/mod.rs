@@ -532,7 +532,10 @@ impl Circulation {
     pub(super) fn release(&mut self, cx: &mut Context) {
         self.count_sent(cx);
         cx.unicast(self.hop.target, self.hop.last_token.clone());
-        start_heartbeat(cx);
+        // corosync has no heartbeat timer after it has held the token.
+        if !cx.timing.simulates_corosync() {
+            start_heartbeat(cx);
+        }
     }
 
     /// This node has something to send: asks for the token if it is held.

@@ -3,6 +3,8 @@
 //! Each node multicasts JOINs with its join list and its failed list, and merges the join lists that it receives. The failure detector
 //! fills the failed list. Once all candidates have sent equal lists, the candidate with the lowest id starts the commit phase.
 
+use core::time::Duration;
+
 use super::Phase;
 use super::commit::Commit;
 use super::context::Context;
@@ -12,6 +14,9 @@ use crate::RingId;
 use crate::detector::Observation;
 use crate::event::{Event, GatherReason};
 use crate::wire::{self, CommitEntry, Header, Join};
+
+/// The resolution of corosync's timers on a kernel with 250 ticks a second.
+const COROSYNC_TIMER_TICK: Duration = Duration::from_millis(4);
 
 /// The gather phase has no state of its own. Its lists outlast it, and the detector knows which candidates agree.
 #[derive(Debug)]
@@ -36,9 +41,14 @@ impl Gather {
             Timer::TokenRetransmit,
             Timer::Hold,
             Timer::Merge,
-            Timer::Heartbeat,
         ] {
             cx.timers.cancel(timer);
+        }
+        // corosync leaves this timer running (`findings/corosync-heartbeat-skips-consensus.sh`).
+        // If it is due within the same tick, it expires before corosync reads another node's JOIN.
+        let is_due = cx.timers.at(Timer::Heartbeat) <= Some(cx.now + COROSYNC_TIMER_TICK);
+        if is_due || !cx.timing.simulates_corosync() {
+            cx.timers.cancel(Timer::Heartbeat);
         }
         cx.send_join_spaced();
         Self
