@@ -35,7 +35,7 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
                 );
                 let finding = found.add_at(file, place, message);
                 if !is_set {
-                    finding.help("raise `token`, from which both timers follow: 500 is enough");
+                    finding.help("raise `token` to 500 and restart: both timers follow from it");
                 }
             } else if timeout >= token && links.len() > 1 {
                 let message = format!(

@@ -12,7 +12,7 @@ pub(super) const RULE: Rule = Rule {
         the other nodes continue without it: a snapshot or migration of a virtual machine, an overloaded host, a slow disk for \
         the logs. corosync 2's default of 1 s was too short for many clusters; corosync 3's is 3 s, plus 650 ms for each node \
         beyond two.",
-    remedy: "remove `token`, or write at least `token: 3000`, the same on every node",
+    remedy: "remove `token`, or write at least `token: 3000`, on every node, and restart",
     check: Check::Cluster(check),
     fix: None,
 };

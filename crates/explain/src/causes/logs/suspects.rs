@@ -172,7 +172,7 @@ pub(super) const SUSPECTS: &[Suspect] = &[
     Suspect {
         cause: "NODE was pausedDETAIL.",
         check: "journalctl -u corosync | grep -e scheduled -e paused  # on NODE",
-        remedy: "Find the snapshot, migration or overload, or raise `token`.",
+        remedy: "Find the snapshot, migration or overload, or raise `token` and restart.",
         detail: Detail::Pause,
         base: -1,
         proof: Some(PAUSED_ONCE),

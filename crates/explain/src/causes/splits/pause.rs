@@ -26,7 +26,7 @@ const CAUSE: Cause = Cause {
     advice: Advice {
         cause: "{} pauses at times: a snapshot, a migration, overload.",
         check: "vmstat 1 5  # on {}: `st` is time that its own host took",
-        remedy: "Find the cause of the pauses, or raise `token`.",
+        remedy: "Find the cause of the pauses, or raise `token` and restart.",
     },
     ..Cause::DEFAULTS
 };
