@@ -27,9 +27,11 @@ impl CorosyncVersion {
 
     /// Returns the default token timeout for this number of nodes, in milliseconds.
     ///
-    /// Source: measured with three nodes: 1000 in 2.3.3, 1650 in 2.4.3, 3650 in 3.1.7.
-    pub(crate) fn token_default_ms(self, nodes: usize) -> u64 {
-        let base = if self < Self::KNET { 1000 } else { 3000 };
+    /// Source: measured with three nodes: 1000 in 2.3.3, 1650 in 2.4.3, 3650 in 3.1.7. The
+    /// default of `token` rose with 3.1.
+    #[must_use]
+    pub fn token_default_ms(self, nodes: usize) -> u64 {
+        let base = if self < Self([3, 1, 0]) { 1000 } else { 3000 };
         let each = if self < Self([2, 4, 0]) { 0 } else { 650 };
         base + each * nodes.saturating_sub(2) as u64
     }

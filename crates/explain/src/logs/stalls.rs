@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use ringwright_conf::CorosyncVersion;
+
 use super::event::LogEvent;
 use super::line::{Line, Place};
 use super::time::{Moment, YEAR};
@@ -87,6 +89,8 @@ pub struct Stalls {
     pub hosts: BTreeMap<String, HostStalls>,
     /// True if there were too many hosts or stalls to keep.
     pub is_incomplete: bool,
+    /// The highest version with which corosync has logged a start.
+    pub version: Option<CorosyncVersion>,
     /// The number of stalls and spans of all hosts.
     kept: usize,
 }
@@ -126,6 +130,11 @@ impl Stalls {
             *span = (span.0.min(at), span.1.max(at));
         }
         for event in events {
+            if matches!(event, LogEvent::Starts) {
+                // corosync 2 puts its version in quotes, and a package may append its own.
+                let mut words = line.text.split([' ', '\'', '-']);
+                self.version = self.version.max(words.find_map(|word| word.parse().ok()));
+            }
             host.has_losses |= matches!(event, LogEvent::Vanished(_))
                 || line.text.starts_with("A processor failed");
             if let LogEvent::Paused(ms) = event {

@@ -6,6 +6,7 @@ mod support;
 use std::fs;
 use std::path::Path;
 
+use ringwright_sims::convergence::default_conf;
 use serde_json::Value;
 use support::run;
 
@@ -38,13 +39,13 @@ fn unwrapped(text: &str) -> String {
 
 #[test]
 fn the_reports_file_is_answered_in_words_and_tables() {
-    let args = "--conf my.conf --faults cold-start,kill,crashes --token 1000 --json runs.json --svg token.svg";
+    let args = "--conf my.conf --faults cold-start,kill,crashes --token 1000 --details --json runs.json --svg token.svg";
     let (status, out, err, dir) = convergence(REPORT, args);
     assert_eq!(status, 0, "{err}");
     let text = unwrapped(&out);
     for said in [
-        "With my.conf and 3 nodes, ringwright detects failures fast. Under Pacemaker",
-        "When a node's process is killed, the time without a ring is",
+        "With my.conf and 3 nodes, ringwright is fast, but patient under Pacemaker",
+        "When a node's process is killed, the others' new ring is ready after",
         "the time without quorum is unlimited in 2 of 2 runs",
         "no healthy node was excluded",
         "over udpu, with a token timeout of 3.65 s",
@@ -67,9 +68,52 @@ fn the_reports_file_is_answered_in_words_and_tables() {
 }
 
 #[test]
+fn the_answer_comes_first_and_fits_one_screen_with_the_warnings_of_check() {
+    let (_, out, ..) = convergence(REPORT, "--conf my.conf");
+    assert!(out.starts_with("When a node loses power"), "{out}");
+    assert!(out.lines().count() <= 24, "{out}");
+    for said in [
+        "corosync 3.1.7 is assumed",
+        "`ringwright check` warns: `two_node` with 3 nodes",
+        "A new `token` needs a restart",
+    ] {
+        assert!(unwrapped(&out).contains(said), "`{said}` is not in {out}");
+    }
+}
+
+/// Returns a corosync.conf for `nodes` nodes, with these further lines in the section `totem`.
+fn conf_with(nodes: u32, totem: &str) -> String {
+    let conf = default_conf(nodes, [192, 0, 2, 1].into());
+    format!("{conf}totem {{\n{totem}\n}}\n")
+}
+
+#[test]
+fn the_option_chooses_the_defaults_of_a_version() {
+    let args = "--conf my.conf --faults kill --token none --details --corosync 2.4.5";
+    let (_, out, err, _) = convergence(&conf_with(3, "secauth: off"), args);
+    for said in ["corosync 2.4.5 is assumed", "a token timeout of 1.65 s"] {
+        assert!(
+            unwrapped(&out).contains(said),
+            "`{said}` is not in {out}{err}"
+        );
+    }
+}
+
+#[test]
+fn only_keys_whose_values_are_not_simulated_are_named() {
+    let links = "interface {\nknet_transport: udp\nknet_ping_precision: 9\n}";
+    let conf = conf_with(2, links)
+        + "quorum {\ndevice {\nmodel: net\nnet {\nhost: arbiter\nalgorithm: lms\n}\n\
+           heuristics {\nmode: on\n}\n}\n}\n";
+    let (_, out, ..) = convergence(&conf, "--conf my.conf --faults kill --token none");
+    let said = "ignores `quorum.device.heuristics`, `totem.interface.knet_ping_precision`.";
+    assert!(unwrapped(&out).contains(said), "{out}");
+}
+
+#[test]
 fn a_file_with_timers_is_not_measured_as_fast() {
     let conf = REPORT.replace("version: 2", "version: 2\n token: 5000");
-    let (_, out, ..) = convergence(&conf, "--conf my.conf --faults kill --token none");
+    let (_, out, ..) = convergence(&conf, "--conf my.conf --faults kill --token none --details");
     let text = unwrapped(&out);
     assert!(
         text.contains("ringwright is patient") && !text.contains("fast"),
@@ -109,8 +153,8 @@ fn quorum_options_that_are_not_simulated_are_named() {
     let args = "--conf my.conf --token none --faults kill --seeds 1";
     let (status, out, err, dir) = convergence(&conf, args);
     assert_eq!(status, 0, "{out}{err}");
+    assert!(out.contains("ignores `quorum.allow_downscale`"), "{out}");
     let said = "my.conf: quorum.allow_downscale is ignored by the simulated corosync";
-    assert!(err.contains(said), "{err}");
     for (command, args) in [
         (
             "sim",
@@ -168,10 +212,10 @@ fn a_file_for_corosync_2_is_simulated_and_its_consensus_follows_the_token() {
     let conf = format!(
         "{REPORT}\ntotem {{\n token: 30000\n consensus: 36780\n secauth: on\n crypto_cipher: aes256\n crypto_hash: sha1\n}}\n"
     );
-    let (_, out, err, _) = convergence(&conf, "--conf my.conf --faults cut --token 1000");
+    let (_, out, err, _) = convergence(&conf, "--conf my.conf --faults cut --token 1000 --details");
     let text = unwrapped(&out);
     for said in [
-        "only a model of corosync 2.4.3",
+        "only corosync is simulated; corosync 2.4.3 is assumed, because 3.1.7 refuses the file",
         "unchanged corosync 6",
         "1000 corosync 3.",
     ] {
@@ -220,7 +264,7 @@ fn timers_survive_as_many_logged_stalls_as_the_goal_needs() {
         (
             "1year",
             3,
-            "it only supports one in 27.1 days. The goal needs 3.7 years",
+            "it only supports one false exclusion in 27.1 days",
             12_000..20_000,
         ),
         (
@@ -246,11 +290,69 @@ fn timers_survive_as_many_logged_stalls_as_the_goal_needs() {
     }
 }
 
+/// Returns the advice for a file, and for a log of these lines and one stall. Times are in ms.
+fn advice(conf: &str, lines: &str, stall: u32, threshold: u32) -> String {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    fs::write(dir.path().join("my.conf"), conf).expect("a writable directory");
+    let stall = format!(
+        "Corosync main process was not scheduled for {stall}.0 ms (threshold is {threshold}.0 ms)."
+    );
+    let lines = lines.lines().chain([&*stall]);
+    let log = lines.map(|text| format!("Aug  1 14:16:37 n1 corosync[7]:  [MAIN  ] {text}\n"));
+    let (args, log) = (
+        ["timers", "--conf", "my.conf", "-"],
+        log.collect::<String>(),
+    );
+    let (_, out, err) = run(PROGRAM, "bench", dir.path(), &args, log.as_bytes());
+    assert!(out.lines().count() <= 24, "{out}");
+    unwrapped(&(out + &err))
+}
+
+#[test]
+fn the_log_shows_the_version_and_so_the_default_of_token() {
+    let udpu = "transport: udpu\nsecauth: off";
+    let start = "Corosync Cluster Engine ('2.4.5'): started and ready to provide service.";
+    for (totem, lines, threshold, version) in [
+        (udpu, "", 1320, "2.4.3"),
+        (udpu, "", 800, "2.3.3"),
+        (udpu, start, 1320, "2.4.5"),
+        ("transport: knet", "", 1320, "3.0.0"),
+    ] {
+        let text = advice(&conf_with(3, totem), lines, 5200, threshold);
+        let assumed = format!("corosync {version} is assumed");
+        for said in [
+            "set these timers",
+            "`token` is 1000",
+            "Restart corosync",
+            &assumed,
+        ] {
+            assert!(text.contains(said), "`{said}` is not in {text}");
+        }
+    }
+}
+
+#[test]
+fn timeouts_that_outlast_a_watchdog_lower_the_coefficient_if_the_stalls_allow_it() {
+    // These three nodes have the token timeout of 32 nodes with the defaults.
+    let conf = conf_with(3, "transport: udpu\ntoken_coefficient: 19500");
+    let text = advice(&conf, "", 19_100, 18_000);
+    let mut words = text
+        .split(' ')
+        .skip_while(|word| *word != "token_coefficient:");
+    let coefficient = words.nth(1).and_then(|word| word.parse::<u32>().ok());
+    assert!((Some(6000)..Some(17_500)).contains(&coefficient), "{text}");
+    let text = advice(&conf, "", 41_000, 18_000);
+    assert!(text.contains("too long for a watchdog of 60 s"), "{text}");
+    assert!(!text.contains("token_coefficient:"), "{text}");
+}
+
 #[test]
 fn a_short_measurement_is_called_too_short() {
     let (status, text) = timers("--measure 1s");
     assert!(
-        status == 3 && text.starts_with("The evidence is too short"),
+        status == 3
+            && text.starts_with("To survive the stalls so far")
+            && text.contains("The evidence is too short"),
         "{text}"
     );
 }

@@ -8,15 +8,25 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
+use ringwright_conf::lint::{ClusterConfigs, lint};
 use ringwright_conf::term::{Failure, unusable};
-use ringwright_conf::{Config, Transport, network};
+use ringwright_conf::{Config, Severity, Transport, network};
 use ringwright_step::convergence::{Scenario, TotemCluster, TotemError, default_conf};
 use ringwright_step::{Implementation, Machine};
 use ringwright_totem::ring::FailureDetection;
 use serde::Serialize;
 
-/// corosync 3.1's default `token`, in ms.
-const TOKEN_DEFAULT: u32 = 3000;
+use super::release::{Release, VersionHints};
+use super::table::seconds;
+
+/// The default of `token_coefficient`, in ms.
+const COEFFICIENT_DEFAULT: u32 = 650;
+/// The most `token` and `consensus` together that Proxmox's guide accepts, because the watchdog of
+/// Proxmox HA fires after 60 s.
+pub const PROXMOX_TIMEOUTS_MAX: Duration = Duration::from_secs(45);
+
+/// Keys of the section `totem`, with their values in ms.
+pub type Timers = Vec<(&'static str, u128)>;
 
 /// A daemon in one mode of failure detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -59,7 +69,7 @@ pub struct ConfFile {
     /// The content of the file.
     text: String,
     /// The version of corosync that the file is for.
-    pub corosync: Implementation,
+    pub corosync: Release,
     /// What the file says.
     pub config: Config,
     /// The variants with the file's own `token` come first. The very first is what ringwright does with the file, if it accepts it.
@@ -70,26 +80,33 @@ pub struct ConfFile {
 
 impl ConfFile {
     /// Reads the file at `path`, or else makes one for `nodes` nodes. `tokens` are the other values of `token` to measure.
-    pub fn read(path: Option<&Path>, nodes: u32, tokens: &[u32]) -> Result<Self, Failure> {
+    pub fn read(
+        path: Option<&Path>,
+        nodes: u32,
+        tokens: &[u32],
+        hints: VersionHints,
+    ) -> Result<Self, Failure> {
         let (name, text) = match path {
             Some(path) => read_text(path).map(|(name, text)| (Some(name), text))?,
             // The network that is reserved for benchmarks.
             None => (None, default_conf(nodes, Ipv4Addr::new(198, 18, 0, 1))),
         };
-        Self::parse(name, text, tokens)
+        Self::parse(name, text, tokens, hints)
     }
 
     /// Like [`ConfFile::read`], for a file that is in memory.
-    pub fn parse(name: Option<String>, text: String, tokens: &[u32]) -> Result<Self, Failure> {
+    pub fn parse(
+        name: Option<String>,
+        text: String,
+        tokens: &[u32],
+        hints: VersionHints,
+    ) -> Result<Self, Failure> {
         let shown = name.clone().unwrap_or_default();
         let parsed = ringwright_conf::parse(&shown, text.as_str());
-        for notice in parsed.config.simulation_notices() {
-            anstream::eprintln!("{notice}");
-        }
         let mut file = Self {
             name,
             config: parsed.config.clone(),
-            corosync: version_for(&text),
+            corosync: Release::choose(&text, &parsed.config, hints),
             text,
             variants: Vec::new(),
             refusals: Vec::new(),
@@ -156,7 +173,8 @@ impl ConfFile {
     }
 
     fn add(&mut self, program: Program, token: Option<u32>) -> Result<(), TotemError> {
-        let totem = self.cluster(program, token)?;
+        let timers = token.map(|token| self.timers(token, self.coefficient()));
+        let totem = self.cluster(program, &timers.unwrap_or_default())?;
         self.variants.push(Variant {
             program,
             token,
@@ -165,14 +183,9 @@ impl ConfFile {
         Ok(())
     }
 
-    /// Returns the cluster with one program, and with the [timers](Self::timers) for `token` if that is given.
-    pub fn cluster(
-        &self,
-        program: Program,
-        token: Option<u32>,
-    ) -> Result<TotemCluster, TotemError> {
-        let timers = token.into_iter().flat_map(|it| self.timers(it));
-        let text = timers.fold(self.text.clone(), |text, (key, ms)| {
+    /// Returns the cluster with one program, and with these timers instead of the file's.
+    pub fn cluster(&self, program: Program, timers: &Timers) -> Result<TotemCluster, TotemError> {
+        let text = timers.iter().fold(self.text.clone(), |text, (key, ms)| {
             TotemCluster::with_key(&text, key, ms)
         });
         match program {
@@ -181,14 +194,21 @@ impl ConfFile {
                 &TotemCluster::with_key(&text, "failure_detection", "patient"),
                 Implementation::Ringwright,
             ),
-            Program::Corosync => TotemCluster::new(&text, self.corosync),
+            Program::Corosync => self.corosync.cluster(&text, &self.config),
         }
     }
 
     /// Returns the file's `token` in ms, or else its default.
     pub fn token(&self) -> u32 {
-        let keys = self.corosync.timing_keys(&self.config.totem.timing_keys);
-        keys.token.filter(|it| *it > 0).unwrap_or(TOKEN_DEFAULT)
+        let written = self.config.totem.timing_keys.token.filter(|ms| *ms > 0);
+        written.unwrap_or(self.corosync.token_default())
+    }
+
+    /// Returns the file's `token_coefficient` in ms, or else its default.
+    pub fn coefficient(&self) -> u32 {
+        let model = self.corosync.model();
+        let keys = model.timing_keys(&self.config.totem.timing_keys);
+        keys.token_coefficient.unwrap_or(COEFFICIENT_DEFAULT)
     }
 
     /// Returns the token timeout of the file, which includes `token_coefficient`.
@@ -202,17 +222,69 @@ impl ConfFile {
             .token()
     }
 
-    /// Returns the keys to set for another `token`, with their values in ms. An explicit `consensus` keeps its ratio to the token timeout.
-    pub fn timers(&self, token: u32) -> Vec<(&'static str, u128)> {
+    /// Returns the keys to set for another `token` and `token_coefficient`. An explicit `consensus`
+    /// keeps its ratio to the token timeout.
+    pub fn timers(&self, token: u32, coefficient: u32) -> Timers {
         let before = self.token_timeout().as_millis();
-        let after = (before + u128::from(token)).saturating_sub(self.token().into());
+        let after = u128::from(token) + u128::from(coefficient) * u128::from(self.nodes() - 2);
+        let coefficient = (coefficient != self.coefficient())
+            .then_some(("token_coefficient", coefficient.into()));
         let consensus = self.config.totem.timing_keys.consensus.filter(|it| *it > 0);
         let consensus =
             consensus.map(|ms| ("consensus", (u128::from(ms) * after).div_ceil(before)));
         [("token", token.into())]
             .into_iter()
+            .chain(coefficient)
             .chain(consensus)
             .collect()
+    }
+
+    /// Returns `token` and `consensus` together with these timers; `None` if corosync refuses them.
+    pub fn timeouts(&self, timers: &Timers) -> Option<Duration> {
+        let cluster = self.cluster(Program::Corosync, timers).ok()?;
+        let timing = &cluster.settings().timing;
+        Some(timing.token() + timing.consensus())
+    }
+
+    /// Returns a warning if a lost node stops the ring for too long with these timers.
+    pub fn watchdog_warning(&self, timers: &Timers) -> Option<String> {
+        let timeouts = self
+            .timeouts(timers)
+            .filter(|sum| *sum > PROXMOX_TIMEOUTS_MAX)?;
+        let added = f64::from(self.coefficient()) * f64::from(self.nodes() - 2) / 1000.0;
+        // In a small cluster, the long timeout comes from `token` itself.
+        let remedy = if added > self.token_timeout().as_secs_f64() / 2.0 {
+            let added = seconds(added);
+            format!(" Proxmox advises lowering `token_coefficient`, which adds {added} to `token`.")
+        } else {
+            String::new()
+        };
+        Some(format!(
+            "Timeouts of {} in all are too long for a watchdog of 60 s, as Proxmox HA has.{remedy}",
+            seconds(timeouts.as_secs_f64())
+        ))
+    }
+
+    /// Returns the sentences that belong to every answer: the warnings of `ringwright check`, and
+    /// the keys that the simulation ignores.
+    pub fn notes(&self) -> Vec<String> {
+        let Some(name) = &self.name else {
+            return Vec::new();
+        };
+        let cluster = ClusterConfigs::new([ringwright_conf::parse(name, self.text.as_str())]);
+        let mut findings = lint(&cluster.for_version(self.corosync.version));
+        // A rule may find the same fault at each node, so only its first finding is shown.
+        let mut rules = BTreeSet::new();
+        findings.retain(|it| it.rule.severity != Severity::Info && rules.insert(it.rule.name));
+        let warnings: Vec<_> = findings.into_iter().map(|found| found.message).collect();
+        let ignored = self.config.unsimulated_keys();
+        let notes = [
+            (!warnings.is_empty())
+                .then(|| format!("`ringwright check` warns: {}.", warnings.join("; "))),
+            (!ignored.is_empty())
+                .then(|| format!("The simulation ignores `{}`.", ignored.join("`, `"))),
+        ];
+        notes.into_iter().flatten().collect()
     }
 
     /// Returns the number of links, or of corosync 2's rings.
@@ -246,7 +318,7 @@ impl ConfFile {
         } else if scenario != Scenario::LinkFailure || self.links() < 2 {
             None
         } else if self.config.totem.transport != Transport::Knet
-            || self.corosync != Implementation::Corosync3_1_7
+            || self.corosync.model() != Implementation::Corosync3_1_7
         {
             Some("the model of corosync 2 has no redundant rings".into())
         } else {
@@ -265,15 +337,6 @@ impl ConfFile {
     pub fn nodes(&self) -> u32 {
         self.variants[0].totem.settings().nodes
     }
-}
-
-/// Returns the newest version of corosync that starts with a file.
-fn version_for(text: &str) -> Implementation {
-    let versions = [Implementation::Corosync3_1_7, Implementation::Corosync2_4_3];
-    versions
-        .into_iter()
-        .find(|it| TotemCluster::new(text, *it).is_ok())
-        .unwrap_or(versions[0])
 }
 
 /// Returns the name and the content of a file, or of standard input for `-`.

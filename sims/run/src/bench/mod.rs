@@ -12,6 +12,7 @@ pub mod chart;
 pub mod convergence;
 pub mod file;
 pub mod parallel;
+pub mod release;
 pub mod sample;
 pub mod shard;
 pub mod table;

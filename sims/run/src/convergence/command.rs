@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::Args;
+use ringwright_conf::CorosyncVersion;
 use ringwright_conf::term::Outcome;
 use ringwright_step::convergence::Scenario;
 
@@ -26,6 +27,9 @@ pub struct Convergence {
     /// The corosync.conf that gives the nodes, links, timers and quorum [default: corosync 3.1's defaults]
     #[arg(long, value_name = "FILE")]
     conf: Option<PathBuf>,
+    /// The version of corosync, such as 2.4.3 [default: the newest that accepts the file]
+    #[arg(long, value_name = "VERSION")]
+    corosync: Option<CorosyncVersion>,
     /// The number of nodes without --conf, 2 to 384
     #[arg(long, value_name = "N", default_value = "3", conflicts_with = "conf", value_parser = clap::value_parser!(u32).range(2..=384))]
     nodes: u32,
@@ -44,6 +48,9 @@ pub struct Convergence {
     /// The number of threads [default: the number of cores]
     #[arg(long, value_name = "N")]
     jobs: Option<NonZeroUsize>,
+    /// Also print tables with percentiles and confidence intervals, and what was simulated
+    #[arg(long)]
+    details: bool,
     /// Write the result of each run to a JSON file
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -101,6 +108,8 @@ impl Convergence {
         tokens.dedup();
         super::run(&Options {
             conf: self.conf,
+            corosync: self.corosync,
+            details: self.details,
             nodes: self.nodes,
             profile: self.network.profile(),
             scenarios,

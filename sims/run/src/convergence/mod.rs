@@ -12,12 +12,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::atomic::Ordering;
 
+use ringwright_conf::CorosyncVersion;
 use ringwright_conf::term::{Failure, Outcome};
 use ringwright_step::convergence::{Measurement, Profile, Scenario, Trial};
 use serde::Serialize;
 
 use crate::bench::convergence::{Summary, trade_off_trials};
 use crate::bench::file::{ConfFile, Program, Variant};
+use crate::bench::release::VersionHints;
 use crate::bench::{chart, parallel};
 use crate::pages::html;
 
@@ -31,6 +33,10 @@ const CUTS_MIN: u64 = 20;
 pub(crate) struct Options {
     /// The cluster's corosync.conf; `None` for corosync's defaults.
     pub(crate) conf: Option<PathBuf>,
+    /// The version of corosync; `None` chooses by the file.
+    pub(crate) corosync: Option<CorosyncVersion>,
+    /// True if the full tables follow the answer.
+    pub(crate) details: bool,
     /// The number of nodes if there is no file.
     pub(crate) nodes: u32,
     /// The network.
@@ -123,7 +129,16 @@ pub(crate) fn run(options: &Options) -> Outcome {
             "--svg draws the comparison of tokens, which `--token none` skips",
         ));
     }
-    let file = ConfFile::read(options.conf.as_deref(), options.nodes, &options.tokens)?;
+    let hints = VersionHints {
+        option: options.corosync,
+        ..VersionHints::default()
+    };
+    let file = ConfFile::read(
+        options.conf.as_deref(),
+        options.nodes,
+        &options.tokens,
+        hints,
+    )?;
     let (trials, stop) = (trials(options, &file), parallel::stop_on_ctrl_c());
     let runs = parallel::map(&trials, options.jobs, |&(variant, trial)| {
         (!stop.load(Ordering::Relaxed)).then(|| Run {

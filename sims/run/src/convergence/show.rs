@@ -1,30 +1,45 @@
-//! Prints the results of `bench convergence`: first the answer in sentences, then the tables, and last what was simulated.
+//! Prints the results of `bench convergence`: an answer that fits one screen, and with `--details`
+//! the full tables and what was simulated.
 //!
 //! It also builds the chart for `--svg`.
 
 use std::io::{self, Write};
 
+use ringwright_conf::lint::device_starts;
 use ringwright_conf::term::counted;
-use ringwright_step::convergence::{LASTING, Scenario};
+use ringwright_step::convergence::{LASTING, Profile, Scenario};
 use ringwright_totem::ring::Cause;
 
 use super::Results;
 use crate::bench::chart::Chart;
 use crate::bench::convergence::{Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, trade_off_chart};
 use crate::bench::file::{Program, Variant};
+use crate::bench::sample::Sample;
 use crate::bench::table::{self, Table};
 use crate::bench::text::{list_item, paragraph};
 
 pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     let out = &mut anstream::stdout().lock();
-    paragraph(out, &introduction(results))?;
+    paragraph(
+        out,
+        &format!("{}{}", headline(results), introduction(results)),
+    )?;
     writeln!(out)?;
-    let scenarios = results.options.scenarios.iter();
-    for sentence in scenarios
-        .map(|&it| fault_sentence(results, it))
+    overview(results).print(out)?;
+    writeln!(out)?;
+    let file = results.file;
+    let notes = quorum_sentences(results)
+        .into_iter()
         .chain([exclusion_sentence(results)])
-    {
-        list_item(out, &sentence)?;
+        .chain(token_sentence(results))
+        .chain(warnings(results))
+        .chain(file.watchdog_warning(&Vec::new()))
+        .chain(file.notes());
+    for note in notes {
+        list_item(out, &note)?;
+    }
+    if !results.options.details {
+        return out.flush();
     }
     if let Some((caption, table)) = fault_table(results) {
         writeln!(out)?;
@@ -43,50 +58,123 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     out.flush()
 }
 
+/// Returns the seconds after a fault until the healthy nodes agree and serve.
+fn recovery(results: &Results<'_>, summary: &Summary, scenario: Scenario) -> Sample {
+    use Scenario::{Crashes, Cut, Kill, LinkFailure, PowerFailure};
+    let (file, agreed) = (results.file, summary.times());
+    let loses_node = matches!(scenario, Kill | PowerFailure | Cut | Crashes)
+        || scenario == LinkFailure && file.links() < 2;
+    // After the loss of a node, clients also wait for the decision of a quorum device.
+    let has_device = file.config.quorum_options().device.is_some();
+    let served = summary.outages(|outage| outage.until_synchronised);
+    served
+        .filter(|_| loses_node && has_device && agreed.median().is_finite())
+        .unwrap_or(agreed)
+}
+
+/// Answers the usual question: how long the loss of a node stops the other nodes. Returns an empty
+/// text if no such fault was measured.
+fn headline(results: &Results<'_>) -> String {
+    let sentence = |scenario: Scenario| {
+        let times = with_others(results, |variant| {
+            let times = recovery(
+                results,
+                &results.runs_of_fault(variant, scenario)?,
+                scenario,
+            );
+            let [min, max] = [times.min(), times.max()].map(table::seconds);
+            Some(format!("{min} to {max}"))
+        })?;
+        let fault = scenario.description();
+        Some(format!(
+            "When {fault}, the others' new ring is ready after {times}. "
+        ))
+    };
+    let losses = [Scenario::PowerFailure, Scenario::Cut, Scenario::Kill];
+    losses.into_iter().find_map(sentence).unwrap_or_default()
+}
+
 /// Says which cluster was measured, and in which mode.
 fn introduction(results: &Results<'_>) -> String {
     let file = results.file;
-    let has_device = file.config.quorum_options().device.is_some();
     let name = file.name.as_deref().unwrap_or("corosync's defaults");
     let programs: Vec<_> = file.as_written().map(|it| it.program).collect();
-    let model = format!("a model of corosync {}", file.corosync);
     let mode = match (&programs[..], file.config.patient_cause()) {
-        ([Program::Corosync], _) => format!("only {model} is measured."),
-        ([Program::Fast, Program::Patient, ..], _) => format!(
-            "ringwright detects failures fast. Under Pacemaker, or with services, it is \
-            patient and waits as long as corosync. In brackets are the patient mode and {model}."
-        ),
-        (_, Some(Cause::Quorum)) if has_device => format!(
-            "ringwright is patient and waits as long as corosync, because the file has a quorum device. In brackets is {model}."
-        ),
-        (_, Some(cause)) => format!(
-            "ringwright is patient and waits as long as corosync, because the file {cause}. In brackets is {model}."
-        ),
-        (_, None) => format!(
-            "ringwright detects failures fast, as the file demands. In brackets is {model}."
-        ),
+        ([Program::Corosync], _) => "only corosync is simulated".into(),
+        ([Program::Fast, Program::Patient, ..], _) => {
+            "ringwright is fast, but patient under Pacemaker or with services".into()
+        }
+        (_, Some(Cause::Quorum)) if file.config.quorum_options().device.is_some() => {
+            "ringwright is patient, because the file has a quorum device".into()
+        }
+        (_, Some(cause)) => format!("ringwright is patient, because the file {cause}"),
+        (_, None) => "ringwright is fast, as the file demands".to_owned(),
     };
-    let mut sentences = vec![format!("With {name} and {} nodes, {mode}", file.nodes())];
-    sentences.extend(file.refusals.iter().cloned());
-    sentences.extend(warnings(results, has_device));
-    sentences.push("These are medians of a simulation:".into());
-    sentences.join(" ")
+    format!(
+        "With {name} and {} nodes, {mode}; {}. Simulated medians until the nodes agree and serve:",
+        file.nodes(),
+        file.corosync
+    )
+}
+
+/// Returns the median time of each fault and program. Two faults share a row, so that the answer
+/// fits one screen.
+fn overview(results: &Results<'_>) -> Table {
+    let file = results.file;
+    let cells = |&scenario: &Scenario| {
+        let median = |variant| {
+            let summary = results.runs_of_fault(variant, scenario)?;
+            Some(table::seconds(
+                recovery(results, &summary, scenario).median(),
+            ))
+        };
+        let medians = file.as_written().map(|it| median(it).unwrap_or("-".into()));
+        (scenario.as_str(), medians.collect::<Vec<_>>())
+    };
+    let faults: Vec<_> = results.options.scenarios.iter().map(cells).collect();
+    let (left, right) = faults.split_at(faults.len().div_ceil(2));
+    let width = right.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
+    let row = |left: &(&str, Vec<String>), right: Option<&(&str, Vec<String>)>| {
+        let mut row = [vec![left.0.to_owned()], left.1.clone()].concat();
+        if let Some((name, medians)) = right {
+            row.push(format!("  {name:<0$}", width.max("fault".len())));
+            row.extend(medians.clone());
+        }
+        row
+    };
+    let programs = file.as_written().map(|it| it.program.to_string());
+    let head = ("fault", programs.collect());
+    let mut table = Table::new(1, row(&head, right.first().map(|_| &head)));
+    for (index, fault) in left.iter().enumerate() {
+        table.row(row(fault, right.get(index)));
+    }
+    table
 }
 
 /// Returns a sentence for each circumstance without which the figures would mislead.
-fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
-    let (config, mut warnings) = (&results.file.config, Vec::new());
-    if has_device {
-        warnings.push(
-            "Both sides of a cut still reach the device's server, and its heuristics pass.".into(),
-        );
+fn warnings(results: &Results<'_>) -> Vec<String> {
+    let (config, mut warnings) = (&results.file.config, results.file.refusals.clone());
+    for scenario in &results.options.scenarios {
+        let obstacle = results.file.obstacle(*scenario);
+        warnings.extend(obstacle.map(|why| format!("`{scenario}` is left out, because {why}.")));
+    }
+    if results.options.scenarios.iter().any(|it| it.is_lasting()) {
+        warnings.push(format!(
+            "For a fault that lasts {} s, the time is the total without a common view.",
+            LASTING.as_secs()
+        ));
+    }
+    if config.quorum_options().device.is_some() && device_starts(config) {
+        warnings.push("Both sides of a cut still reach the device's server.".into());
     } else if config.quorum.provider.is_none() {
         warnings.push("The file has no quorum provider, so both sides of a cut go on.".into());
     } else if !results.measures_quorum() {
         warnings.push(
             "The cluster never had quorum, even with all nodes running; check its votes.".into(),
         );
-    } else if !config.quorum_options().exclusivity().is_plain() {
+    } else if !config.quorum_options().exclusivity().is_plain()
+        && config.quorum_options().device.is_none()
+    {
         warnings.push("With these quorum options, both sides of a cut may keep quorum.".into());
     }
     for variant in results.file.as_written() {
@@ -98,7 +186,7 @@ fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
             .map(|count| summaries.iter().map(count).sum::<usize>());
         if broken > 0 {
             warnings.push(format!(
-                "With `{}`, this network broke the ring even before the fault in {broken} of {all} runs, which the table counts as `never`.",
+                "With `{}`, this network broke the ring even before the fault in {broken} of {all} runs, which count as `never`.",
                 variant.program
             ));
         }
@@ -111,10 +199,10 @@ fn warnings(results: &Results<'_>, has_device: bool) -> Vec<String> {
 fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) -> Option<String> {
     let mut variants = results.file.as_written();
     let first = say(variants.next()?)?;
+    // Repeating the same words for each program would hide the differences.
     let others = variants.filter_map(|it| Some((it.program, say(it)?)));
-    let others: Vec<_> = others.collect();
-    // Repeating the same words for each program would hide the differences elsewhere.
-    if others.iter().all(|(_, said)| *said == first) {
+    let others: Vec<_> = others.filter(|(_, said)| *said != first).collect();
+    if others.is_empty() {
         return Some(first);
     }
     let others = others
@@ -158,8 +246,8 @@ fn without_quorum(
     }
 }
 
-/// Says what becomes of quorum after a fault, as a clause that begins with a semicolon.
-fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> String {
+/// Says what becomes of quorum after a fault; `None` if that wasn't measured.
+fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> Option<String> {
     let say = |variant: &Variant| {
         let summary = results.runs_of_fault(variant, scenario)?;
         let count = |is_lost| {
@@ -184,69 +272,58 @@ fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> String {
             },
         })
     };
-    let text = with_others(results, say).filter(|_| results.measures_quorum());
-    match text {
-        // The brackets needn't repeat the words before them.
-        Some(text) if text.starts_with("the time") => {
-            format!("; {}", text.replace(": the time without quorum is ", ": "))
-        }
-        Some(text) => format!("; {text}"),
-        None => String::new(),
-    }
+    let text = with_others(results, say).filter(|_| results.measures_quorum())?;
+    // The brackets needn't repeat the words before them.
+    Some(if text.starts_with("the time") {
+        text.replace(": the time without quorum is ", ": ")
+    } else {
+        text
+    })
 }
 
-fn fault_sentence(results: &Results<'_>, scenario: Scenario) -> String {
-    let say = |say: &dyn Fn(&Summary) -> String| {
-        with_others(results, |variant| {
-            Some(say(&results.runs_of_fault(variant, scenario)?))
-        })
-    };
-    let Some(ring) = say(&without_ring) else {
-        let obstacle = results
-            .file
-            .obstacle(scenario)
-            .unwrap_or_else(|| "the benchmark was interrupted".into());
-        return format!("`{scenario}` is left out, because {obstacle}.");
-    };
-    let ring = match ring.as_str() {
-        "0" => "the ring keeps running".into(),
-        _ => format!("the time without a ring is {ring}"),
-    };
-    let quorum = quorum_clause(results, scenario);
-    let during = if scenario.is_lasting() {
-        format!(", then in the next {} s", LASTING.as_secs())
+/// Says what becomes of quorum, with one sentence for all faults that end alike.
+fn quorum_sentences(results: &Results<'_>) -> Vec<String> {
+    let mut groups: Vec<(String, Vec<&str>)> = Vec::new();
+    // A cluster that is starting has no quorum to lose.
+    let scenarios = results.options.scenarios.iter();
+    for &scenario in scenarios.filter(|it| **it != Scenario::ColdStart) {
+        let Some(clause) = quorum_clause(results, scenario) else {
+            continue;
+        };
+        match groups.iter_mut().find(|(known, _)| *known == clause) {
+            Some((_, faults)) => faults.push(scenario.as_str()),
+            None => groups.push((clause, vec![scenario.as_str()])),
+        }
+    }
+    let sentences = groups.into_iter();
+    sentences
+        .map(|(clause, faults)| format!("After {}: {clause}.", faults.join(", ")))
+        .collect()
+}
+
+/// Says what other values of `token` would cost with corosync, or else with ringwright.
+fn token_sentence(results: &Results<'_>) -> Option<String> {
+    let (file, profile) = (results.file, results.options.trade_off_profile());
+    let program = file.as_written().last()?.program;
+    let variants = file.variants.iter().filter(|it| it.program == program);
+    let figures = variants.filter_map(|variant| {
+        let (token, runs) = (variant.token?, results.idle_runs(variant, profile)?);
+        let cut = table::seconds(runs.times().median());
+        let rate = table::format_rate(runs.exclusions_per_hour()?);
+        Some(format!("{token}: {cut}, {rate}"))
+    });
+    let figures = figures.collect::<Vec<_>>().join("; ");
+    let stalls = if profile == results.options.profile {
+        ""
     } else {
-        ",".into()
+        " on hosts that stall"
     };
-    // The others hardly notice a node that returns, but the node itself may wait long.
-    let back = match (scenario, say(&|it| table::seconds(it.times().median()))) {
-        (Scenario::Join | Scenario::Heal, Some(time)) => {
-            format!(" The node is a member after {time}.")
-        }
-        (Scenario::LinkFailure, _) if results.file.links() < 2 => {
-            " The node is lost, because it has no second link.".into()
-        }
-        (Scenario::Kill | Scenario::PowerFailure | Scenario::Cut, _)
-            if results.file.config.quorum_options().device.is_some() =>
-        {
-            let range = |it: &Summary| {
-                it.outages(|it| it.until_synchronised)
-                    .map_or("unknown".into(), |it| {
-                        [it.min(), it.max()].map(table::seconds).join(" to ")
-                    })
-            };
-            format!(
-                " Clients also wait for the device, and are served after {}.",
-                say(&range).unwrap_or_default()
-            )
-        }
-        (Scenario::RollingRestart, Some(time)) => format!(" Each node is back after {time}."),
-        _ => String::new(),
-    };
-    format!(
-        "When {}{during} {ring}{quorum}.{back}",
-        scenario.description()
-    )
+    (!figures.is_empty()).then(|| {
+        format!(
+            "Time for a cut, and false exclusions an hour{stalls}, with another `token` \
+             ({program}): {figures}. A new `token` needs a restart."
+        )
+    })
 }
 
 fn exclusion_sentence(results: &Results<'_>) -> String {
@@ -264,15 +341,19 @@ fn exclusion_sentence(results: &Results<'_>) -> String {
         .filter_map(idle)
         .map(|it| it.idle_hours());
     let hours = table::three_digits(hours.fold(0.0, f64::max));
+    let network = match results.options.profile {
+        Profile::LAN => "on a quiet LAN".into(),
+        profile => format!("with {profile}"),
+    };
     match rate.as_deref() {
         Some("0") => format!(
-            "Without these faults, and on the chosen network, no healthy node was excluded in {hours} simulated hours."
+            "Without these faults, {network}, no healthy node was excluded in {hours} simulated hours."
         ),
         None | Some("unknown") => {
             "No ring of all nodes formed, so exclusions could not be counted.".into()
         }
         Some(rate) => format!(
-            "Without these faults, healthy nodes are excluded at a rate of {rate} per hour, over {hours} simulated hours."
+            "Without these faults, {network}, healthy nodes are excluded at a rate of {rate} per hour, over {hours} simulated hours."
         ),
     }
 }
@@ -383,7 +464,13 @@ fn trade_off_table(results: &Results<'_>) -> Table {
 /// Says what was simulated, and what was not.
 fn method(results: &Results<'_>) -> String {
     let config = &results.file.config;
-    let timing = &results.file.variants[0].totem.settings().timing;
+    // corosync comes last, and its version may have other defaults than ringwright.
+    let last = results
+        .file
+        .as_written()
+        .last()
+        .expect("a file has a variant");
+    let timing = &last.totem.settings().timing;
     let [token, consensus] =
         [timing.token(), timing.consensus()].map(|it| table::seconds(it.as_secs_f64()));
     let code = if results.file.variants[0].program == Program::Corosync {

@@ -19,6 +19,19 @@ const MEASURED_MIN: Duration = Duration::from_millis(100);
 /// The time between two reports of a measurement's progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_mins(1);
 
+/// Returns the highest threshold for logging a stall that the logs name, in seconds; 0 if they name
+/// none.
+fn logged_threshold(input: &Input) -> f64 {
+    let hosts = input.stalls.hosts.values();
+    hosts.map(|host| host.threshold).fold(0.0, f64::max)
+}
+
+/// Returns the token timeout with which the logs were written, if they show it.
+pub(super) fn logged_token(input: &Input) -> Option<Duration> {
+    let threshold = logged_threshold(input);
+    (threshold > 0.0).then(|| Duration::from_secs_f64(threshold / LOGGED_SHARE))
+}
+
 /// The stalls that some hosts have had in some time. All times are in seconds.
 #[derive(Debug, Default)]
 pub(super) struct Evidence {
@@ -52,10 +65,7 @@ impl Evidence {
             );
         }
         let hosts = || input.stalls.hosts.values();
-        let (expected, logged) = (
-            token.as_secs_f64() * LOGGED_SHARE,
-            hosts().map(|it| it.threshold).fold(0.0, f64::max),
-        );
+        let (expected, logged) = (token.as_secs_f64() * LOGGED_SHARE, logged_threshold(input));
         let longest = hosts()
             .flat_map(|it| &it.stalls)
             .max_by(|one, other| one.seconds.total_cmp(&other.seconds));

@@ -11,8 +11,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringwright_conf::term::{Failure, Outcome, UNUSABLE, counted};
-use ringwright_run::bench::file::{ConfFile, Program};
-use ringwright_run::bench::sample::count_interval;
+use ringwright_conf::{CorosyncVersion, Transport};
+use ringwright_run::bench::file::{ConfFile, Program, Timers};
+use ringwright_run::bench::release::VersionHints;
 use ringwright_run::bench::table::seconds;
 use ringwright_run::bench::text::{list_item, paragraph};
 use ringwright_totem::ring::FailureDetection;
@@ -25,8 +26,6 @@ const NOT_SHOWN: u8 = 3;
 const NODES_DEFAULT: u32 = 3;
 /// The number of the longest stalls that are listed.
 const LISTED_MAX: usize = 5;
-/// The most `token` and `consensus` together that leave Proxmox HA some time before its watchdog fires.
-const PROXMOX_TIMEOUTS_MAX: Duration = Duration::from_secs(45);
 
 /// The question.
 #[derive(Debug)]
@@ -41,6 +40,8 @@ pub(crate) struct Options {
     pub(crate) covers: Option<Duration>,
     /// The cluster's corosync.conf.
     pub(crate) conf: Option<PathBuf>,
+    /// The version of corosync; `None` chooses by the logs and the file.
+    pub(crate) corosync: Option<CorosyncVersion>,
 }
 
 /// The answer.
@@ -57,6 +58,8 @@ struct Advice<'a> {
     stall: f64,
     /// The recommended `token` in ms.
     token: u32,
+    /// The recommended `token_coefficient` in ms.
+    coefficient: u32,
     /// The reasons why the evidence may be misleading.
     doubts: Vec<String>,
 }
@@ -64,13 +67,21 @@ struct Advice<'a> {
 /// Prints the recommendation.
 pub(crate) fn run(options: &Options) -> Outcome {
     let (input, confs) = ringwright_explain::logs::read(&options.logs)?;
+    let hints = VersionHints {
+        option: options.corosync,
+        logged: input.stalls.version,
+        // Without the file, another `token` explains a threshold as well as another version.
+        token_timeout: evidence::logged_token(&input)
+            .filter(|_| options.conf.is_some() || !confs.is_empty()),
+    };
     let file = match (&options.conf, confs.first()) {
         (None, Some(found)) => ConfFile::parse(
             Some(found.name.clone()),
             String::from_utf8_lossy(&found.bytes).into_owned(),
             &[],
+            hints,
         )?,
-        (path, _) => ConfFile::read(path.as_deref(), NODES_DEFAULT, &[])?,
+        (path, _) => ConfFile::read(path.as_deref(), NODES_DEFAULT, &[], hints)?,
     };
     let evidence = match options.measure {
         Some(time) => Evidence::measure(time),
@@ -111,6 +122,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
         accepted,
         stall,
         token,
+        coefficient: replay::coefficient(&file, token, stall),
         doubts,
     }
     .print()?;
@@ -125,11 +137,7 @@ fn doubts(options: &Options, file: &ConfFile, evidence: &Evidence) -> Vec<String
         evidence.has_losses.then(|| "The logs show lost tokens or members, which may have other causes; `ringwright explain` finds them".into()),
         evidence.other_token.map(|it| format!("The logs were written with a token timeout of {}, unlike the file's", seconds(it))),
     ];
-    doubts
-        .into_iter()
-        .flatten()
-        .map(|it| it + ". So `token` isn't lowered, and the rate may be higher.")
-        .collect()
+    doubts.into_iter().flatten().collect()
 }
 
 /// Formats seconds in the largest unit that they fill.
@@ -147,11 +155,19 @@ fn time(value: f64) -> String {
 }
 
 impl Advice<'_> {
+    fn timers(&self) -> Timers {
+        self.file.timers(self.token, self.coefficient)
+    }
+
+    fn is_change(&self) -> bool {
+        (self.token, self.coefficient) != (self.file.token(), self.file.coefficient())
+    }
+
     fn print(&self) -> io::Result<()> {
         let out = &mut anstream::stdout().lock();
         paragraph(out, &self.verdict())?;
         writeln!(out, "\n    totem {{")?;
-        for (key, ms) in self.file.timers(self.token) {
+        for (key, ms) in self.timers() {
             writeln!(out, "        {key}: {ms}")?;
         }
         if self.file.config.totem.timing.failure_detection() == FailureDetection::Fast {
@@ -163,88 +179,74 @@ impl Advice<'_> {
         for caution in self.cautions() {
             list_item(out, &caution)?;
         }
-        for text in [self.reasons(), self.assumptions()] {
-            writeln!(out)?;
-            paragraph(out, &text)?;
-        }
+        writeln!(out)?;
+        paragraph(out, &format!("{} {}", self.reasons(), self.assumptions()))?;
         Ok(())
     }
 
     fn verdict(&self) -> String {
-        let (goal, nodes) = (time(self.goal), self.file.nodes());
-        let verb = if self.token == self.file.token() {
-            "corosync needs no change. It already has"
+        let aim = if self.accepted.is_some() && self.doubts.is_empty() {
+            format!("For at most one false exclusion in {}", time(self.goal))
         } else {
-            "set"
+            "To survive the stalls so far".into()
         };
-        if self.accepted.is_some() && !self.doubts.is_empty() {
-            return format!(
-                "These logs can't show that any timers meet the goal, for the reasons below. For the logged stalls alone, {verb} these timers on all nodes:"
-            );
-        }
-        if self.accepted.is_some() {
-            return format!(
-                "For at most one false exclusion in {goal}, {verb} these timers on all nodes:"
-            );
-        }
-        let [_, needed_goals] = count_interval(0);
-        let shown = match self.evidence.assured_interval(nodes, 0) {
-            0.0 => "it covers no time; see --covers".into(),
-            interval => format!("it only supports one in {}", time(interval)),
+        let advice = if self.coefficient != self.file.coefficient() {
+            "and to fail over before a watchdog of 60 s fires, as Proxmox HA has, set these timers \
+             on all nodes"
+        } else if self.is_change() {
+            "set these timers on all nodes"
+        } else if self.file.watchdog_warning(&self.timers()).is_some() {
+            "corosync needs its present timers, but they are too long for some watchdogs"
+        } else {
+            "corosync needs no change. It already has these timers"
         };
-        format!(
-            "The evidence is too short for at most one false exclusion in {goal}: {shown}. The goal needs {} of evidence from each of \
-             {nodes} hosts. To survive at least the stalls so far, {verb} these timers on all nodes:",
-            time(self.goal * needed_goals)
-        )
+        format!("{aim}, {advice}:")
     }
 
     fn cost(&self) -> String {
-        let range = |token| {
-            replay::failover_times(self.file, token).map_or("an unknown time".into(), |it| {
+        let range = |timers: &Timers| {
+            replay::failover_times(self.file, timers).map_or("an unknown time".into(), |it| {
                 [it.min(), it.max()].map(seconds).join(" to ")
             })
         };
-        let before = if self.token == self.file.token() {
-            String::new()
+        let before = if self.is_change() {
+            let (times, token) = (range(&Vec::new()), self.file.token());
+            format!(", instead of {times} with today's timers (`token` is {token})")
         } else {
-            format!(
-                ", instead of {} with `token: {}`",
-                range(self.file.token()),
-                self.file.token()
-            )
+            String::new()
         };
         format!(
             "When a node loses power, the others then have a new ring after {}{before}. Fencing and the start of resources come on top.",
-            range(self.token)
+            range(&self.timers())
         )
     }
 
     /// Returns what the user has to check before using the timers.
     fn cautions(&self) -> Vec<String> {
         let (file, is_longer) = (self.file, self.token > self.file.token());
-        let timeouts = file
-            .cluster(Program::Corosync, Some(self.token))
-            .map(|it| it.settings().timing.token() + it.settings().timing.consensus());
+        let restart = if file.config.totem.transport == Transport::Knet {
+            "Restart corosync on one node after another. After a reload, corosync 3.1.7 keeps \
+             knet's old ping timers."
+        } else {
+            "Restart corosync on one node after another."
+        };
         let cautions = [
+            (self.is_change(), restart),
             (
-                self.token < file.token(),
-                "This lowers `token`. Don't go below what your cloud or your software's vendor prescribes.",
+                self.token < file.token() || self.coefficient < file.coefficient(),
+                "This lowers the token timeout. Don't go below what your cloud or your software's \
+                 vendor prescribes.",
             ),
             (
                 is_longer,
                 "A watchdog must wait longer than the new failover time, or the surviving nodes fence themselves.",
             ),
             (
-                is_longer && timeouts.is_ok_and(|it| it > PROXMOX_TIMEOUTS_MAX),
-                "Don't use these timers with Proxmox HA, whose watchdog waits 60 s.",
-            ),
-            (
                 is_longer && file.config.quorum_options().device.is_some(),
                 "The quorum device's `timeout` and `sync_timeout` must outlast such a stall too; that isn't simulated.",
             ),
             (
-                file.config.cmap.get("totem.config_version").is_some(),
+                self.is_change() && file.config.cmap.get("totem.config_version").is_some(),
                 "Raise `config_version` when you change the file.",
             ),
             (
@@ -256,8 +258,25 @@ impl Advice<'_> {
             .into_iter()
             .filter(|(applies, _)| *applies)
             .map(|(_, text)| text.into())
-            .chain(self.doubts.clone())
+            .chain(file.watchdog_warning(&self.timers()))
+            .chain(self.limits())
+            .chain(file.notes())
             .collect()
+    }
+
+    /// Says why the evidence can't show that the goal is met; `None` if it can.
+    fn limits(&self) -> Option<String> {
+        let shortness = match self.evidence.assured_interval(self.file.nodes(), 0) {
+            _ if self.accepted.is_some() => None,
+            0.0 => Some("The evidence covers no time; see --covers".into()),
+            interval => Some(format!(
+                "The evidence is too short for --goal: it only supports one false exclusion in {}",
+                time(interval)
+            )),
+        };
+        let limits: Vec<_> = shortness.into_iter().chain(self.doubts.clone()).collect();
+        (!limits.is_empty())
+            .then(|| limits.join(". ") + ". Longer stalls may come, so `token` isn't lowered.")
     }
 
     fn reasons(&self) -> String {
@@ -298,13 +317,12 @@ impl Advice<'_> {
     fn assumptions(&self) -> String {
         let file = self.file;
         format!(
-            "Simulated with {}: {} nodes of corosync {} over {}, and stalls of {} times that length. Rates are the upper ends of 95 % \
-             confidence intervals, for hosts that go on stalling like this, independently. Outages of the network aren't covered.",
+            "Simulated with {}, {} nodes and stalls of {} times that length; {}. Outages of the \
+             network aren't covered.",
             file.name.as_deref().unwrap_or("corosync's defaults"),
             file.nodes(),
-            file.corosync,
-            file.config.totem.transport,
-            replay::MARGIN
+            replay::MARGIN,
+            file.corosync
         )
     }
 }

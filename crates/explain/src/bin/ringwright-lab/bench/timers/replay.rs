@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use ringwright_run::bench::file::{ConfFile, Program};
+use ringwright_run::bench::file::{ConfFile, PROXMOX_TIMEOUTS_MAX, Program, Timers};
 use ringwright_run::bench::parallel;
 use ringwright_run::bench::sample::Sample;
 use ringwright_sims::convergence::{Profile, Scenario, Trial};
@@ -14,6 +14,8 @@ use ringwright_sims::convergence::{Profile, Scenario, Trial};
 pub(super) const TOKEN_MIN: u32 = 1000;
 /// The highest `token` that is recommended, in ms.
 pub(super) const TOKEN_MAX: u32 = 300_000;
+/// The step between the values of `token_coefficient` that are tried, and the lowest value, in ms.
+const COEFFICIENT_STEP: u32 = 125;
 /// Stalls are replayed this many times as long, for what the model and its few runs may miss.
 pub(super) const MARGIN: f64 = 1.1;
 
@@ -21,7 +23,7 @@ pub(super) const MARGIN: f64 = 1.1;
 fn programs(file: &ConfFile) -> impl Iterator<Item = Program> {
     [Program::Corosync, Program::Patient]
         .into_iter()
-        .filter(|it| file.cluster(*it, None).is_ok())
+        .filter(|it| file.cluster(*it, &Vec::new()).is_ok())
 }
 
 /// Returns runs that differ in the host that is hit, and in the phases of the timers. Large clusters get fewer runs.
@@ -38,9 +40,9 @@ fn trials(file: &ConfFile) -> Vec<Trial> {
 }
 
 /// Returns true if no run excludes a host that stalls for this many seconds.
-pub(super) fn survives(file: &ConfFile, token: u32, seconds: f64) -> bool {
+fn survives(file: &ConfFile, timers: &Timers, seconds: f64) -> bool {
     let is_safe = |program| {
-        let Ok(cluster) = file.cluster(program, Some(token)) else {
+        let Ok(cluster) = file.cluster(program, timers) else {
             return false;
         };
         let timing = &cluster.settings().timing;
@@ -65,12 +67,31 @@ pub(super) fn shortest_token(file: &ConfFile, least: u32, seconds: f64) -> Optio
         };
         (*token < TOKEN_MAX).then(|| (token + 1).next_multiple_of(step))
     };
-    std::iter::successors(Some(least), next).find(|token| survives(file, *token, seconds))
+    std::iter::successors(Some(least), next)
+        .find(|token| survives(file, &file.timers(*token, file.coefficient()), seconds))
+}
+
+/// Returns the lowest round `token_coefficient` that survives a stall of this many seconds, if the
+/// file's value is too long for a watchdog and that lower value isn't. Otherwise returns the file's
+/// value.
+pub(super) fn coefficient(file: &ConfFile, token: u32, seconds: f64) -> u32 {
+    let is_too_long = |coefficient: u32| {
+        file.timeouts(&file.timers(token, coefficient)) > Some(PROXMOX_TIMEOUTS_MAX)
+    };
+    let present = file.coefficient();
+    if !is_too_long(present) {
+        return present;
+    }
+    (COEFFICIENT_STEP..present)
+        .step_by(COEFFICIENT_STEP as usize)
+        .take_while(|lower| !is_too_long(*lower))
+        .find(|lower| survives(file, &file.timers(token, *lower), seconds))
+        .unwrap_or(present)
 }
 
 /// Returns the seconds from a node's power failure until the other nodes serve again.
-pub(super) fn failover_times(file: &ConfFile, token: u32) -> Option<Sample> {
-    let cluster = file.cluster(programs(file).next()?, Some(token)).ok()?;
+pub(super) fn failover_times(file: &ConfFile, timers: &Timers) -> Option<Sample> {
+    let cluster = file.cluster(programs(file).next()?, timers).ok()?;
     let outages = parallel::map(&trials(file), None, |trial| {
         cluster.measure(trial).fault.outage
     });

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
+use ringwright_conf::CorosyncVersion;
 use ringwright_conf::term::Outcome;
 
 use crate::bench::timers::{self, Options};
@@ -38,6 +39,10 @@ pub(crate) struct Timers {
     /// The corosync.conf with which the logs were written [default: the file among the logs, or corosync 3.1's defaults for three nodes]
     #[arg(long, value_name = "FILE")]
     conf: Option<PathBuf>,
+    /// The version of corosync, such as 2.4.3 [default: by the logs, or the newest that accepts the
+    /// file]
+    #[arg(long, value_name = "VERSION")]
+    corosync: Option<CorosyncVersion>,
 }
 
 fn time(text: &str) -> Result<Duration, &'static str> {
@@ -61,6 +66,7 @@ impl Timers {
             goal,
             covers,
             conf,
+            corosync,
         } = self;
         timers::run(&Options {
             logs,
@@ -68,6 +74,7 @@ impl Timers {
             goal,
             covers,
             conf,
+            corosync,
         })
     }
 }
