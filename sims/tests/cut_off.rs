@@ -68,6 +68,8 @@ fn a_short_outage_of_the_switch_suspends_quorum_but_changes_no_ring() {
     let rings = c.rings(1).len();
     c.link(&all, &all, Link::cut()).pass(ms(600));
     assert!(all.iter().all(|node| !c.is_quorate(*node)));
+    let flags = c.node(1).vote_info(NodeId(1)).unwrap().flags;
+    assert_eq!(flags & ringwright_totem::quorum::info_flag::QUORATE, 0);
     c.heal().pass(ms(300));
     assert!(all.iter().all(|node| c.is_quorate(*node)));
     assert_eq!(c.rings(1).len(), rings);
@@ -114,13 +116,26 @@ fn a_node_that_receives_nothing_stops_the_ring_once_and_briefly() {
     }
 }
 
+/// Source: real daemons, which once learnt their own outage as a stall of the other hosts.
 #[apply(on_both_engines!)]
 fn a_short_cut_delays_no_later_failover() {
-    for (length, lost) in [(700, 2), (1500, 2), (1500, 3)] {
-        let mut c = ring_of(3, "");
-        c.isolate(&[2]).pass(ms(length)).heal().until_one_ring();
-        c.pass(ms(3000)).isolate(&[lost]);
-        let took = c.until_ring_of(&without(3, &[lost]));
-        assert!(took < ms(320), "{length} ms, node {lost}: {took:?}");
+    for totem in ["", "transport: udpu"] {
+        for (nodes, first, length, second) in [
+            (3, &[2][..], 500, &[2][..]),
+            (3, &[2], 1500, &[3]),
+            (5, &[4, 5], 1000, &[4, 5]),
+            (5, &[1, 2, 3, 4], 1000, &[3]),
+        ] {
+            let (mut c, others) = (ring_of(nodes, totem), without(nodes, second));
+            if first.len() == 2 {
+                c.cut(first, &without(nodes, first));
+            } else {
+                c.isolate(first);
+            }
+            c.pass(ms(length)).heal().pass(ms(4000));
+            let took = c.cut(second, &others).until_ring_of(&others);
+            assert!(took < ms(320), "{totem}, {first:?}: {took:?}");
+            assert!(!c.pass(took).is_quorate(second[0]), "{totem}, {first:?}");
+        }
     }
 }

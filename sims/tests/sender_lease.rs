@@ -41,9 +41,14 @@ fn hops(c: &mut ScriptedCluster, from: u32) -> u128 {
 #[apply(on_both_engines!)]
 fn a_first_message_takes_three_hops_and_each_further_one_a_single_hop() {
     let mut c = distant(Settings::new(5, 1));
-    // By then the token rests. A token that passes by would save the first request.
-    c.pass(HOP * 10);
+    let visits = |c: &ScriptedCluster| c.node(1).engine().ring().stats().orf_token_rx;
     for from in [4, 4, 1, 3, 2] {
+        // Node 1 holds the token for 100 ms. Around its visits, a node may send without a request.
+        let before = visits(&c);
+        while visits(&c) == before {
+            c.pass(HOP);
+        }
+        c.pass(HOP * 14);
         assert_eq!(hops(&mut c, from), 3, "node {from}");
         for _ in 0..40 {
             c.pass(HOP);

@@ -464,7 +464,9 @@ fn a_busy_ring_keeps_up_when_the_distance_grows() {
         }
         // The ring may just be leaving four rotations empty, to measure the distance.
         let rotation = Duration::from_millis(delay) * nodes;
-        let delivered = c.pass((rotation * 7).max(Duration::from_secs(3))).delivered(1);
+        let delivered = c
+            .pass((rotation * 7).max(Duration::from_secs(3)))
+            .delivered(1);
         sent.retain(|message| !delivered.contains(message));
         assert_eq!(sent.len(), 0, "{nodes} nodes, {delay} ms");
     }

@@ -83,7 +83,7 @@ fn a_stall_that_has_changed_the_ring_is_reported() {
 
 #[apply(long_on_both_engines!)]
 fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
-    for (lost, minutes, is_quick) in [(2, 1, false), (4, 1, true), (2, 11, true)] {
+    for (lost, minutes, is_quick) in [(2, 1, false), (4, 1, true), (2, 4, true)] {
         let mut c = idle(settings(&conf(5, "transport: udpu"), &[], 1));
         stall(&mut c, 2, Duration::from_millis(400)).pass(Duration::from_mins(minutes));
         let took = c.isolate(&[lost]).until_ring_of(&without(5, &[lost]));

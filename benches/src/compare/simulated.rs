@@ -240,7 +240,7 @@ impl Driver for Simulation {
                 }
                 // These protocols never ask a kernel, so a paused process is like a stalled host.
                 ScriptCommand::Pause(node) | ScriptCommand::Stall(node) => {
-                    self.set_stalled(node, true)
+                    self.set_stalled(node, true);
                 }
                 ScriptCommand::Resume(node) => self.set_stalled(node, false),
                 _ => self.network.apply(command),

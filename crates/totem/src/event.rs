@@ -197,11 +197,11 @@ pub enum Event {
     /// This node of a fast ring misses most members, and only hears these nodes, including itself.
     /// The report stands until [`Event::MembersHeard`] or the next ring.
     MembersUnheard(Vec<NodeId>),
-    /// This node hears most members again.
+    /// The token has returned after [`Event::MembersUnheard`].
     MembersHeard,
     /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
-    /// A node that was excluded has returned, and had only been stalled for this long. For some minutes, the failure detector waits long
+    /// A node that was excluded has returned, and had only been stalled for this long. For up to three minutes, the failure detector waits long
     /// enough that a similar stall doesn't change the ring.
     Stalled(NodeId, Duration),
     /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
@@ -242,13 +242,13 @@ impl fmt::Display for Event {
                 "node {node} is alive but not in the ring: it and another member do not hear each other"
             ),
             Self::MembersUnheard(_) => f.write_str("this node doesn't hear most members"),
-            Self::MembersHeard => f.write_str("this node hears most members again"),
+            Self::MembersHeard => f.write_str("this node hears all members again"),
             Self::Paused => {
                 f.write_str("this process was paused for more than half a token timeout")
             }
             Self::Stalled(node, time) => write!(
                 f,
-                "node {node} was silent for {} ms: similar stalls are sat out for some minutes",
+                "node {node} was silent for {} ms: similar stalls are sat out for a while",
                 time.as_millis()
             ),
             Self::Mode(mode, pause) => {

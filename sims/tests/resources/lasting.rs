@@ -65,6 +65,24 @@ fn fail_over(
     (c, lost..end)
 }
 
+/// The ring remembers the stall, but the holder's lease ends as early as ever.
+#[test]
+fn an_earlier_stall_of_the_holder_delays_its_failover_by_at_most_half() {
+    let [usual, later] = [0, 900].map(|stall| {
+        let mut c = ScriptedCluster::started(settings(&conf(3, ""), &[], 1).with_resources());
+        run(&mut c, ADDRESS);
+        c.pass(millis(5000)).apply(&ScriptCommand::Stall(n(1)));
+        c.pass(millis(stall)).resume(1).pass(millis(70_000));
+        let lost = c.isolate(&[1]).now();
+        c.until_ring_of(&[2, 3]);
+        c.until("the address has moved", |c| {
+            c.holders("ClusterIP").iter().any(|id| *id != 1)
+        });
+        c.now().since(lost)
+    });
+    assert!(later < usual * 3 / 2, "{later:?}, and usually {usual:?}");
+}
+
 #[apply(long_on_both_engines!)]
 fn a_lasting_fault_of_another_node_delays_a_failover_by_at_most_half() {
     let seeds = crate::seeds::selected(12);

@@ -72,7 +72,7 @@ pub(crate) fn resources(node: &Stack, manager: &Manager, now: Instant, links: &L
         node: name(node.config().me()),
         settled: manager.is_settled(),
         pacemaker: defers_to_pacemaker(node) && !has_resources(node),
-        quorate: manager.is_quorate(),
+        quorate: manager.is_quorate() && !node.is_quorum_suspended(),
         dc: manager.dc().map(name),
         version: shared.config.version().to_string(),
         now: shared.now,
@@ -133,7 +133,9 @@ fn fencings(manager: &Manager, now: Instant, name: impl Fn(NodeId) -> String) ->
 
 /// Explains why the partition has no quorum, and what would change that. Returns `None` if it has quorum.
 fn no_quorum(node: &Stack, manager: &Manager) -> Option<String> {
-    if manager.is_quorate() {
+    if node.is_quorum_suspended() {
+        return Some("this node doesn't hear most members of its ring".to_owned());
+    } else if manager.is_quorate() {
         return None;
     }
     let Some(votequorum) = node.engine().quorum().filter(|_| !node.is_quorate()) else {

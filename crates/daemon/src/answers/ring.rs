@@ -59,12 +59,15 @@ pub(crate) fn quorum(node: &Stack) -> Quorum {
         ring: ring.to_string(),
         ring_seq: ring.seq,
         quorate: node.is_quorate(),
-        votes: votequorum.and_then(|v| v.info(me)).map(|info| votes(&info)),
+        votes: node.vote_info(me).map(|info| votes(&info)),
         members: node.engine().ring().members().iter().map(voter).collect(),
-        why: votequorum.map_or_else(
-            || "No quorum provider is configured: a node is always quorate.\n".into(),
-            |v| v.explain().to_string(),
-        ),
+        why: match votequorum {
+            None => "No quorum provider is configured: a node is always quorate.\n".into(),
+            Some(_) if node.is_quorum_suspended() => {
+                "Not quorate: this node doesn't hear most members of its ring.\n".into()
+            }
+            Some(votequorum) => votequorum.explain().to_string(),
+        },
     }
 }
 

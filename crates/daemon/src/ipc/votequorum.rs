@@ -54,7 +54,7 @@ impl Session {
         let handle = &self.hub.daemon.handle;
         Ok(match Request::decode(request)? {
             Request::Info(id) => {
-                let info = handle.query(move |node| node.engine().quorum()?.info(id));
+                let info = handle.query(move |node| node.vote_info(id));
                 votequorum::info(info.await.ok().flatten().as_ref())
             }
             Request::Call(call) => votequorum::done(code(&self.call(call).await)),

@@ -20,6 +20,7 @@ use core::ops::ControlFlow::{Break, Continue};
 
 #[cfg(feature = "resources")]
 pub use ringwright_manager as manager;
+use ringwright_totem::quorum::{Info, info_flag};
 use ringwright_totem::ring::{self, Configuration};
 use ringwright_totem::{
     Config, ConfigError, Engine, Event, Input, Instant, NodeEntry, NodeId, Output, Rejected,
@@ -56,9 +57,12 @@ pub struct Stack {
     members: BTreeMap<NodeId, Member>,
     /// True if this partition had quorum when that was last reported.
     quorate: bool,
-    /// True if votequorum or the registry has found the installed ring quorate.
+    /// True if votequorum or the registry has last found this partition quorate.
     #[cfg_attr(feature = "snapshot", serde(default))]
     has_votes: bool,
+    /// True while the node misses the members on which that quorum rests.
+    #[cfg_attr(feature = "snapshot", serde(default))]
+    is_suspended: bool,
     /// The installed ring and its members, as far as the outputs have shown them.
     #[cfg_attr(feature = "snapshot", serde(default))]
     installed: (RingId, Vec<NodeId>),
@@ -94,6 +98,7 @@ impl Stack {
             members: BTreeMap::new(),
             quorate,
             has_votes: false,
+            is_suspended: false,
             installed: Default::default(),
             resources,
             coordinator: None,
@@ -256,6 +261,23 @@ impl Stack {
         self.quorate
     }
 
+    /// Returns true if this node reports no quorum because it misses most members, whatever
+    /// votequorum has counted.
+    #[must_use]
+    pub fn is_quorum_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    /// Returns votequorum's record of a node, without the flag for quorum while that is suspended.
+    #[must_use]
+    pub fn vote_info(&self, node: NodeId) -> Option<Info> {
+        let mut info = self.engine.quorum()?.info(node)?;
+        if self.is_suspended {
+            info.flags &= !info_flag::QUORATE;
+        }
+        Some(info)
+    }
+
     /// The current ring, or the one being formed.
     #[must_use]
     pub fn ring_id(&self) -> RingId {
@@ -317,8 +339,13 @@ impl Stack {
                 has_fed_ring |= resources.feed_ring(now, &mut self.engine);
             }
             if !has_fed_ring {
-                return;
+                break;
             }
+        }
+        // The votes of a new ring are only known once it is synchronised.
+        let is_counted = self.engine.is_synchronised() && !self.engine.has_left();
+        if self.has_votes && !self.is_suspended && is_counted {
+            self.report_quorum(true);
         }
     }
 
@@ -338,9 +365,7 @@ impl Stack {
                 joined,
                 ..
             }) => {
-                self.installed = (*ring_id, members.clone());
-                // votequorum judges each ring, but the registry only reports changes.
-                self.has_votes &= self.config.uses_registry_quorum();
+                (self.installed, self.is_suspended) = ((*ring_id, members.clone()), false);
                 for &node in joined {
                     let new = Member {
                         state: MemberState::Joined,
@@ -362,9 +387,10 @@ impl Stack {
                 self.pass_votes();
             }
             Event::Ring(ring::Event::MembersUnheard(heard)) if self.needs_more_than(heard) => {
+                self.is_suspended = true;
                 self.report_quorum(false);
             }
-            Event::Ring(ring::Event::MembersHeard) if self.has_votes => self.report_quorum(true),
+            Event::Ring(ring::Event::MembersHeard) => self.is_suspended = false,
             _ => {}
         }
     }

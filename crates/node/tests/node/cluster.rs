@@ -305,7 +305,7 @@ impl Cluster {
                 }
             }
             Task::Stop { .. } if self.cannot_stop => {
-                outcome = Outcome::Failed("it\nrefuses".into())
+                outcome = Outcome::Failed("it\nrefuses".into());
             }
             Task::Stop { .. } => time = self.stop_time,
             Task::Monitor { resource } if process.started.contains(resource) => {}

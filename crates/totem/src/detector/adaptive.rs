@@ -170,7 +170,7 @@ impl Rules for Peers {
                 pings::on_token(self, view, rest);
                 // The token of a ring that is being formed says nothing about the old members.
                 if self.stage == Stage::Operational {
-                    isolation::on_majority(self, view);
+                    isolation::on_token(self, view);
                 }
             }
             Observation::Message => pings::on_message(self, view.now),
@@ -184,7 +184,6 @@ impl Rules for Peers {
             Observation::Gather => self.on_gather(view),
             Observation::Commit => {
                 stalls::on_commit(self, view);
-                isolation::on_commit(self, view);
                 self.stage = Stage::Forming;
             }
             Observation::Install => self.on_install(view),

@@ -39,7 +39,7 @@ pub(crate) struct Peers {
     pub(super) last_received: Instant,
     /// True from the time at which all pings have gone unanswered until a frame arrives.
     pub(super) is_deaf: bool,
-    /// True while this node's report stands that it misses most members of the installed ring.
+    /// True if this node has missed most members since the last token of the installed ring.
     pub(super) is_in_minority: bool,
     /// When fragments of a long message were last seen to arrive slowly, from any node.
     pub(super) last_slow_reassembly: Option<Instant>,

@@ -25,7 +25,8 @@ pub struct Detection {
     /// Default 200 ms. Zero disables it.
     pub suspect_timeout: Duration,
     /// `detect_pulse`: the longest time for which the token is held on an idle ring, even if `hold` is longer. A token that is late by a
-    /// quarter of this time is resent. Default 100 ms. Zero disables it.
+    /// quarter of this time is resent. Default 100 ms. Zero disables it. A patient ring that has
+    /// all nodes and no leases holds its token for `hold`.
     pub hold_limit: Duration,
 }
 

@@ -33,7 +33,7 @@ pub struct Convergence {
     /// The number of nodes without --conf, 2 to 384
     #[arg(long, value_name = "N", default_value = "3", conflicts_with = "conf", value_parser = clap::value_parser!(u32).range(2..=384))]
     nodes: u32,
-    /// The faults, separated by commas, or `all` [default: the first nine]
+    /// The faults, separated by commas, or `all` [default: the first ten]
     #[arg(long, value_name = "FAULT", value_delimiter = ',', value_parser = faults, long_help = faults_help())]
     faults: Vec<Faults>,
     /// The values of `token` to compare, in ms; `none` skips the comparison
@@ -75,7 +75,7 @@ fn faults(text: &str) -> Result<Faults, String> {
 fn faults_help() -> String {
     let lines = Scenario::ALL.map(|it| format!("  {it:<17}  {}", it.description()));
     let lines = lines.join("\n");
-    format!("The faults, separated by commas, or `all` [default: the first nine]\n\n{lines}")
+    format!("The faults, separated by commas, or `all` [default: the first ten]\n\n{lines}")
 }
 
 /// One comma-separated value of `--token`, in ms; `None` for the word `none`.

@@ -60,9 +60,9 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
 
 /// Returns the seconds after a fault until the healthy nodes agree and serve.
 fn recovery(results: &Results<'_>, summary: &Summary, scenario: Scenario) -> Sample {
-    use Scenario::{Crashes, Cut, Kill, LinkFailure, PowerFailure};
+    use Scenario::{Crashes, Cut, Hang, Kill, LinkFailure, PowerFailure};
     let (file, agreed) = (results.file, summary.times());
-    let loses_node = matches!(scenario, Kill | PowerFailure | Cut | Crashes)
+    let loses_node = matches!(scenario, Kill | Hang | PowerFailure | Cut | Crashes)
         || scenario == LinkFailure && file.links() < 2;
     // After the loss of a node, clients also wait for the decision of a quorum device.
     let has_device = file.config.quorum_options().device.is_some();
@@ -298,7 +298,24 @@ fn quorum_sentences(results: &Results<'_>) -> Vec<String> {
     let sentences = groups.into_iter();
     sentences
         .map(|(clause, faults)| format!("After {}: {clause}.", faults.join(", ")))
+        .chain(cut_off_sentence(results))
         .collect()
+}
+
+/// Says when the node that is cut off gives up quorum; `None` if that wasn't measured.
+fn cut_off_sentence(results: &Results<'_>) -> Option<String> {
+    let times = with_others(results, |variant| {
+        let runs = results.runs_of_fault(variant, Scenario::Cut)?;
+        let times = runs.cut_off_times();
+        // A quorum device or a tie breaker may let that node keep quorum in some runs.
+        Some(if times.min().is_finite() && times.max().is_infinite() {
+            format!("{} or later, if at all", table::seconds(times.min()))
+        } else {
+            table::seconds(times.median())
+        })
+    });
+    let times = times.filter(|_| results.measures_quorum())?;
+    Some(format!("A node that is cut off gives up quorum: {times}."))
 }
 
 /// Says what other values of `token` would cost with corosync, or else with ringwright.

@@ -2,7 +2,7 @@
 //! Phillips and Currey, "Lifeguard").
 //!
 //! A node that misses most members says so at once, so that its program stops relying on their
-//! quorum. That excludes nobody, and ends when the members are heard again.
+//! quorum. That excludes nobody, and ends with the next token or the next ring.
 //!
 //! A node that receives nothing at all still looks healthy to the other nodes, so each of its JOINs
 //! and announcements would interrupt their ring in vain. It sends [`Extension::Isolated`] instead,
@@ -36,18 +36,13 @@ fn is_reached(peers: &Peers, node: NodeId) -> bool {
 
 /// Returns true if this gather phase hasn't reached most members.
 pub(super) fn misses_most(peers: &Peers, view: &View<'_>) -> bool {
-    is_minority(view, |node| is_reached(peers, node))
-}
-
-fn is_minority(view: &View<'_>, is_present: impl Fn(NodeId) -> bool) -> bool {
-    let is_missing = |node: &&NodeId| **node != view.me && !is_present(**node);
+    let is_missing = |node: &&NodeId| **node != view.me && !is_reached(peers, **node);
     view.members.iter().filter(is_missing).count() * 2 > view.members.len()
 }
 
 /// Reports during a gather phase whether most members are missing. Returns when to look again.
 pub(in crate::detector) fn review(peers: &mut Peers, view: &mut View<'_>) -> Option<Instant> {
-    if !misses_most(peers, view) {
-        on_majority(peers, view);
+    if peers.is_in_minority || !misses_most(peers, view) {
         return None;
     }
     // A wrong report costs no node its place, so it needn't wait as long as an exclusion.
@@ -79,17 +74,10 @@ fn on_minority(peers: &mut Peers, view: &mut View<'_>, is_heard: fn(&Peers, Node
     }
 }
 
-/// Takes back the report that most members are missing.
-pub(in crate::detector) fn on_majority(peers: &mut Peers, view: &mut View<'_>) {
+/// Takes the report back, because the token of the installed ring has visited all members.
+pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>) {
     if core::mem::take(&mut peers.is_in_minority) {
         view.decide(Verdict::Report(Event::MembersHeard));
-    }
-}
-
-/// Handles a commit token, which a node accepts even if it has missed some JOINs.
-pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
-    if !is_minority(view, |node| view.lists.is_candidate(node)) {
-        on_majority(peers, view);
     }
 }
 

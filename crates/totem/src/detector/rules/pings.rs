@@ -125,7 +125,10 @@ pub(in crate::detector) fn on_alive(peers: &mut Peers, now: Instant, node: NodeI
         && let Some(asked) = host.asked
     {
         (host.answered, host.is_relayed) = (Some(now), false);
-        note_answer(&mut peers.all, node, asked, now);
+        // After this node's own outage, the delay says nothing about the host.
+        if !peers.is_in_minority {
+            note_answer(&mut peers.all, node, asked, now);
+        }
     }
 }
 
