@@ -211,7 +211,8 @@ impl Report {
             .any(|(_, who)| who.len() > 1);
         for ((from, to), what) in &alarms {
             let (begin, end) = (story::seconds(*from), story::seconds(*to));
-            // A node that is cut off keeps its old view until its own timeout. That alone is no split brain.
+            // A node that is paused or cut off keeps its old view for a while. That alone is no
+            // split brain.
             if has_two_holders || *to >= self.run.timeline.until {
                 writeln!(out, "{BAD}SPLIT BRAIN    {BAD:#}  from {begin}: {what}")?;
             } else {

@@ -93,7 +93,10 @@ fn files_with_two_nodes_a_long_token_or_a_missing_brace_get_true_answers() {
 fn a_view_that_is_out_of_date_for_a_moment_is_no_split_brain() {
     let directory = tempfile::tempdir().unwrap();
     let cut = |daemon| simulate(directory.path(), &["cut", "--as", daemon]).1;
-    let ours = cut("ringwright");
+    assert!(!cut("ringwright").contains("\noverlap "));
+    // A paused process can't notice anything.
+    let script = "0s start 1; 0s start 2; 0s start 3; 10s pause 1; 15s resume 1";
+    let ours = simulate(directory.path(), &["--script", script]).1;
     assert!(
         ours.contains("\noverlap ") && !ours.contains("SPLIT BRAIN"),
         "{ours}"

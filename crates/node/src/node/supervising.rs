@@ -44,7 +44,7 @@ impl Node {
     #[must_use]
     pub fn why(&self, resource: &str) -> Option<Explanation> {
         explain(
-            self.stack.manager().filter(|_| !self.has_left)?,
+            Some(&self.stack).filter(|_| !self.has_left)?,
             self.supervisor.as_ref()?.placement(),
             resource,
         )

@@ -12,6 +12,7 @@ use ringwright_totem::NodeId;
 use super::union::{STANDBY, UNDECLARED};
 use crate::declaration::FENCE_DEVICE;
 use crate::event::{Failure, Placement};
+use crate::stack::Stack;
 use crate::stack::manager::embedded::{AVOID, SCORE, WITNESS};
 use crate::stack::manager::resource::ExitCode;
 use crate::stack::manager::{Manager, NodeStatus, Presence, UNPLUGGED_BAN, Work};
@@ -137,7 +138,9 @@ impl fmt::Display for Explanation {
 
 /// Explains the place of a resource; `None` if `placement` has no such resource.
 #[must_use]
-pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Option<Explanation> {
+pub fn explain(stack: &Stack, placement: &Placement, resource: &str) -> Option<Explanation> {
+    let manager = stack.manager()?;
+    let is_quorate = manager.is_quorate() && !stack.is_quorum_suspended();
     let (shared, node) = (manager.shared(), *placement.resources.get(resource)?);
     let options = Options {
         scores: true,
@@ -169,13 +172,18 @@ pub fn explain(manager: &Manager, placement: &Placement, resource: &str) -> Opti
         )
     };
     Some(Explanation {
-        summary: summary(manager, resource, node, &changes),
+        summary: summary(manager, is_quorate, (resource, node), &changes),
         nodes: shared.nodes.iter().map(describe).collect(),
     })
 }
 
 /// Says where a resource runs, which is on `node`, and what its next step among the scheduler's `changes` waits for.
-fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[Change]) -> String {
+fn summary(
+    manager: &Manager,
+    is_quorate: bool,
+    (resource, node): (&str, Option<NodeId>),
+    changes: &[Change],
+) -> String {
     let change = changes.iter().find(|it| &*it.resource == resource);
     let fenced = changes
         .iter()
@@ -190,7 +198,7 @@ fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[C
         .any(|it| it.attrs().id() == resource);
     let detail = match (change, change.and_then(|it| it.dest.as_ref())) {
         _ if !manager.is_settled() => Some("the members are changing".into()),
-        _ if !manager.is_quorate() => Some("this node's partition has no quorum".into()),
+        _ if !is_quorate => Some("this node's partition has no quorum".into()),
         _ if !is_configured => Some("the members haven't put its declaration into force".into()),
         (Some(_), _) if let Some(fenced) = fenced => {
             Some(format!("node {fenced} has to be fenced"))
@@ -210,7 +218,7 @@ fn summary(manager: &Manager, resource: &str, node: Option<NodeId>, changes: &[C
         (None, _) => node.is_none().then(|| "no node may run it".into()),
     };
     // Without quorum, this node can't know what another partition runs.
-    let nowhere = if manager.is_quorate() {
+    let nowhere = if is_quorate {
         "nowhere"
     } else {
         "on no node in sight"

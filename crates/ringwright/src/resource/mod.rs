@@ -256,7 +256,7 @@ impl Node {
             .map_err(Ended::of_request)?;
         let found = self
             .runtime
-            .query(move |node| explain(node.manager()?, &placement.borrow(), &name));
+            .query(move |node| explain(node, &placement.borrow(), &name));
         found.await.map_err(Ended::of_request)
     }
 
