@@ -65,7 +65,7 @@ fn options_unsupported_by_ringwright_are_listed() {
         (
             0,
             "lint/healthy.conf: 3 nodes; corosync stops for up to 8.0 s when one is lost, and survives the loss of any one\n  \
-             ringwright is fast: a host may pause for 0.1 s; with services, Pacemaker or a corosync node it is patient: 7.9 s\n  \
+             ringwright is fast: a host may pause for 0.1 s; with services, Pacemaker or a corosync node it is patient: 7.3 s\n  \
              to keep addresses while a firewall reloads, as with `ufw reload`, set `failure_detection: patient`\n\
              nothing found in 1 file\n"
         )
