@@ -201,8 +201,8 @@ pub enum Event {
     MembersHeard,
     /// This process was paused for more than half of the time after which a token is declared lost.
     Paused,
-    /// A node that was excluded has returned, and had only been stalled for this long. For up to three minutes, the failure detector waits long
-    /// enough that a similar stall doesn't change the ring.
+    /// A node that was excluded has returned, and had only been stalled for this long. For up to
+    /// three minutes, the failure detector waits long enough that a similar stall changes no ring.
     Stalled(NodeId, Duration),
     /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
     Renumbered(u64),

@@ -22,7 +22,8 @@ pub(crate) struct RingNodes {
     flights: VecDeque<(Instant, NodeId, Bytes)>,
     /// The node that is cut off from the others, if any.
     pub(crate) isolated: Option<usize>,
-    /// A node that loses a tenth of what it sends and receives, and a random state for that.
+    /// The index of a node that loses a tenth of its datagrams, and the state of the random
+    /// generator that chooses the lost datagrams.
     lossy: Option<(usize, u32)>,
     /// The messages that were delivered, each with its receiver.
     pub(crate) delivered: Vec<(usize, GroupName, group::Process, Bytes)>,

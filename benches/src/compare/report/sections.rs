@@ -70,14 +70,11 @@ pub(super) fn add_scenarios(
         }
         if scenario == Scenario::Cut {
             for (index, (protocol, summary)) in runs.by_protocol().into_iter().enumerate() {
-                let sample = summary.cut_off_times();
                 let mut row = vec![
                     only_in_first_row(index, &"cut-off-side"),
                     protocol.name.clone(),
                 ];
-                row.extend(
-                    [sample.median(), sample.percentile(99), sample.max()].map(table::seconds),
-                );
+                row.extend(summary.cut_off_cells());
                 row.extend([
                     String::new(),
                     String::new(),

@@ -60,7 +60,7 @@ pub struct Stack {
     /// True if votequorum or the registry has last found this partition quorate.
     #[cfg_attr(feature = "snapshot", serde(default))]
     has_votes: bool,
-    /// True while the node misses the members on which that quorum rests.
+    /// True while the node misses the members on whose votes its quorum rests.
     #[cfg_attr(feature = "snapshot", serde(default))]
     is_suspended: bool,
     /// The installed ring and its members, as far as the outputs have shown them.

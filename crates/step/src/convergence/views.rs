@@ -143,7 +143,7 @@ impl Views {
             .any(|it| it.quorum.since().is_some() && (it.synchronised.is_none() || is_outdated(it)))
     }
 
-    /// Returns true if the views are those of gossip, and this node still sees most nodes.
+    /// Returns true if the protocol is gossip, and the view of node `id` still has most nodes.
     pub(super) fn is_gossip_outdated(&self, id: NodeId) -> bool {
         !self.has_rings && self.nodes[&id].gave_up.is_none()
     }

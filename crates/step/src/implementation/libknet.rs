@@ -17,8 +17,8 @@ use ringwright_totem::{Instant, NodeId, Target};
 const TICK: Duration = Duration::from_millis(200);
 /// The time from the start to the first check.
 const FIRST_TICK: Duration = Duration::from_millis(100);
-/// The factor by which a link's timeout is longer after it was down. Each adjustment lowers it by
-/// one.
+/// The factor by which a link's timeout is longer after it was down. Each adjustment subtracts 1
+/// from the factor.
 const BACKOFF: u32 = 10;
 /// The interval at which libknet adjusts the timeouts of all links: every fifth check.
 const ADJUSTMENT_INTERVAL: Duration = Duration::from_secs(1);

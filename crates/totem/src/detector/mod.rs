@@ -19,7 +19,6 @@ mod rules;
 use alloc::vec::Vec;
 
 use crate::timing::Timing;
-use crate::timing::mode::Cause;
 use crate::tuning::MARGIN;
 use crate::{Instant, NodeId};
 pub(crate) use latency::{Deadlines, LatencyEstimate};
@@ -56,9 +55,10 @@ pub(crate) enum Kind {
 impl Detector {
     /// Creates ringwright's detector, or corosync's if the timers are those of a simulated corosync.
     pub(crate) fn new(configured: Timing, now: Instant) -> Self {
-        let kind = match configured.patience() {
-            Some(Cause::Corosync) => Kind::Plain(Plain::default()),
-            _ => Kind::Adaptive(Peers::new(now)),
+        let kind = if configured.simulates_corosync() {
+            Kind::Plain(Plain::default())
+        } else {
+            Kind::Adaptive(Peers::new(now))
         };
         Self {
             modes: Modes::new(configured),

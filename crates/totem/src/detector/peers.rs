@@ -166,7 +166,8 @@ pub(super) struct MonitoredHost {
     pub(super) asked: Option<Instant>,
     /// When the host answered one of the pings that were sent since the token became overdue.
     pub(super) answered: Option<Instant>,
-    /// True if that answer only came from knet, which may merely know a route to the node.
+    /// True if the answer in `answered` only came from knet, which may merely know a route to the
+    /// node.
     pub(super) is_relayed: bool,
     /// When a frame from the host's node last arrived, if that was after the token was last here.
     pub(super) spoke: Option<Instant>,

@@ -130,6 +130,10 @@ pub fn trade_off_trials(
     })
 }
 
+fn time_cells(times: &Sample) -> [String; 3] {
+    [times.median(), times.percentile(99), times.max()].map(table::seconds)
+}
+
 /// The measurements of one scenario with one protocol, which differ only in their seeds.
 #[derive(Clone, Debug)]
 pub struct Summary(Vec<Measurement>);
@@ -162,8 +166,12 @@ impl Summary {
 
     /// Returns the median, the 99th percentile and the maximum of the times, as cells of a table.
     pub fn time_cells(&self) -> [String; 3] {
-        let times = self.times();
-        [times.median(), times.percentile(99), times.max()].map(table::seconds)
+        time_cells(&self.times())
+    }
+
+    /// Returns the same cells as [`Summary::time_cells`], for [`Summary::cut_off_times`].
+    pub fn cut_off_cells(&self) -> [String; 3] {
+        time_cells(&self.cut_off_times())
     }
 
     /// Returns the numbers of different views after the fault.

@@ -179,6 +179,8 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
     }
     let waited = now.since(*peers.overdue_since.get_or_insert(now));
     for (&node, host) in &mut peers.monitored {
+        // A host for which knet vouches isn't pinged again, but the timer has to go on: this node
+        // may still turn out to be deaf.
         let is_open = host.answered.is_none() || host.is_relayed;
         if is_open && view.lists.is_candidate(node) && waited < view.timing.token {
             if host.answered.is_none() {
