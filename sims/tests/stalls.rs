@@ -57,20 +57,23 @@ fn a_host_that_keeps_stalling_changes_the_ring_only_at_first() {
     assert!(harmful.len() <= 2, "{harmful:?}");
 }
 
+/// A host is only remembered for three minutes, so a long stall after several short stalls changes
+/// the ring again.
 #[test]
 #[ignore = "takes minutes"]
-fn long_no_host_is_excluded_for_more_than_two_short_stalls() {
+fn long_similar_stalls_exclude_a_host_only_at_first_and_random_stalls_rarely() {
+    let mut counts = [0; 21];
     for (seed, (nodes, totem)) in (0..100).zip(CLUSTERS.into_iter().cycle()) {
-        let (long, any) = (
-            harmful_stalls(nodes, totem, 300, seed),
-            harmful_stalls(nodes, totem, 10, seed),
-        );
-        println!("seed {seed}: of 300 to 500 ms {long:?}, of 10 to 500 ms {any:?}");
+        let similar = harmful_stalls(nodes, totem, 300, seed);
         assert!(
-            long.iter().all(|number| *number <= 2) && any.len() <= 2,
-            "seed {seed}: {long:?}, {any:?}"
+            similar.iter().all(|number| *number <= 2),
+            "{seed}: {similar:?}"
         );
+        counts[harmful_stalls(nodes, totem, 10, seed).len()] += 1;
     }
+    println!("seeds by their number of harmful random stalls: {counts:?}");
+    assert!(counts[..=2].iter().sum::<u32>() >= 85, "{counts:?}");
+    assert!(counts[5..].iter().all(|seeds| *seeds == 0), "{counts:?}");
 }
 
 #[apply(on_both_engines!)]

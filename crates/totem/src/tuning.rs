@@ -42,9 +42,11 @@ pub const WINDOW_PER_DELAY: u32 = 128;
 /// The longest window of the estimators from which the duration of leases is computed. A minute after the network was slow, leases are
 /// short again, and so are failovers.
 pub const WINDOW_MAX: Duration = Duration::from_secs(30);
-/// Stalls are rare, so their estimators have windows that are this many times as long: 90 s at most.
-/// A longer memory mostly delays failovers, since the lengths of stalls hardly repeat.
-pub const LONG_MEMORY: u32 = 3;
+/// Stalls are rare, so their estimators have windows that are this many times as long.
+pub const LONG_MEMORY: u32 = 10;
+/// The longest of those windows. A longer memory mostly delays failovers, since the lengths of
+/// stalls hardly repeat.
+pub const LONG_WINDOW_MAX: Duration = Duration::from_secs(90);
 /// A timer that fires this late counts as a single pause of the process. Only a repetition shows that the host is overloaded.
 pub const PAUSE_MIN: Duration = Duration::from_millis(400);
 /// A node that misses most members, but hears some, waits this many times as long for them. Lifeguard has the same limit.

@@ -4,7 +4,7 @@
 use core::time::Duration;
 
 use crate::Instant;
-use crate::tuning::{WINDOW_MAX, WINDOW_PER_DELAY};
+use crate::tuning::{LONG_WINDOW_MAX, WINDOW_MAX, WINDOW_PER_DELAY};
 
 /// The longest recent delay of one kind: the maximum of the samples in the present window of time and in the window before it.
 ///
@@ -23,7 +23,8 @@ pub(super) struct Estimator<const MEMORY: u32 = 1> {
 impl<const MEMORY: u32> Estimator<MEMORY> {
     /// Returns the length of a window, which grows with the delay that has been seen.
     fn window(&self) -> Duration {
-        (self.previous.max(self.current) * WINDOW_PER_DELAY).min(WINDOW_MAX) * MEMORY
+        let usual = (self.previous.max(self.current) * WINDOW_PER_DELAY).min(WINDOW_MAX);
+        (usual * MEMORY).min(LONG_WINDOW_MAX)
     }
 
     /// Returns the longest sample that is still remembered, or zero.

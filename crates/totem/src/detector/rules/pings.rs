@@ -19,8 +19,8 @@ use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::{MonitoredHost, Peer, Peers, Sign};
 use crate::event::GatherReason;
 use crate::tuning::{
-    BACKGROUND_INTERVAL, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PING_INTERVAL, PROOF_PINGS,
-    QUEUE_FACTOR, SUCCESSORS, WINDOW_MAX,
+    BACKGROUND_INTERVAL, DOUBLINGS_MAX, LONG_WINDOW_MAX, MARGIN, PING_INTERVAL, PROOF_PINGS,
+    QUEUE_FACTOR, SUCCESSORS,
 };
 use crate::wire::Extension;
 use crate::{Instant, NodeId};
@@ -196,7 +196,7 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
         // This node is heard but hears nothing, and no queue was the reason. A link that flaps
         // mustn't make the ring wait for a queue each time.
         if is_heard(&peers.monitored[&node], view, due) {
-            peers.peer(node).deaf_until = now + WINDOW_MAX * LONG_MEMORY;
+            peers.peer(node).deaf_until = now + LONG_WINDOW_MAX;
         }
         suspect(
             peers,
