@@ -97,6 +97,11 @@ fn the_report_says_where_gossip_wins() {
     assert!(report.contains("Gossip promises no agreement"), "{report}");
     let page = fs::read_to_string(dir.path().join("out/index.html")).unwrap();
     assert!(page.contains("idle: bytes per node and second") && page.contains("<table"));
+    let body = page.split_once("<main>").unwrap().1;
+    assert!(
+        body.trim_start().starts_with("<div class=\"plot\">"),
+        "the plots come first"
+    );
 }
 
 #[test]

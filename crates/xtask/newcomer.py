@@ -19,8 +19,8 @@ ENVIRONMENT = {**os.environ, "CARGO_TARGET_DIR": str(TARGET / "outside"), "CARGO
 TIME_LIMIT = 120
 # Runs a command as an ordinary user without capabilities, as a restricted pod does.
 UNPRIVILEGED = "setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps=-all --bounding-set=-all --no-new-privs".split()
-# The positions of the README's examples.
-WORKER, LEADER, SCRIPTED = 0, 1, 2
+# The page of each example, and the example's position there.
+WORKER, SCRIPTED, LEADER = ("README.md", 0), ("README.md", 1), ("docs/embedding/cluster.md", 0)
 
 
 def until(what, find):
@@ -52,11 +52,17 @@ def block(page, language, index=0):
     return re.findall(rf"^```{language}.*\n((?s:.*?))^```", (ROOT / page).read_text(), re.M)[index]
 
 
+def example_block(example, language):
+    """Returns the code or the manifest of an example."""
+    page, index = example
+    return block(page, language, index)
+
+
 def write_example(crate, dependencies, example=LEADER):
-    """Makes a crate of one of the README's examples."""
+    """Makes a crate of an example."""
     (crate / "src").mkdir(parents=True, exist_ok=True)
     (crate / "Cargo.toml").write_text(f'[workspace]\n[package]\nname = "app"\nversion = "0.1.0"\nedition = "2024"\n{dependencies}')
-    (crate / "src/main.rs").write_text(block("README.md", "rust", example))
+    (crate / "src/main.rs").write_text(example_block(example, "rust"))
     # Use our lock file, so that the result doesn't depend on new releases of other crates.
     shutil.copy(ROOT / "Cargo.lock", crate)
 
@@ -88,7 +94,7 @@ def run_worker(program):
 
 
 def run_example(program, prefix=(), drops_root=True):
-    """Runs three processes of the README's leader example behind the words in `prefix`. Kills the leader, and then kills and restarts all."""
+    """Runs three processes of the guide's leader example behind the words in `prefix`. Kills the leader, and then kills and restarts all."""
     with ExitStack() as stack:
         log, start_all = prepare(stack, program, prefix, drops_root)
 

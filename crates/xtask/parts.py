@@ -8,7 +8,7 @@ from hosts import ROOT
 BUSY, HOSTS, IDLE = "busy", "hosts", "idle"
 
 # The paths that can affect a part's result, as pathspecs of git.
-LIBRARY = tuple(f"crates/{it}" for it in "conf faults manager map node replica ringwright runtime scheduler step totem turmoil".split())
+LIBRARY = tuple(f"crates/{it}" for it in "conf faults manager map node picture replica ringwright runtime scheduler step totem turmoil".split())
 SIMULATIONS = (*LIBRARY, "sims", ":!sims/mutants")
 RINGS = (*SIMULATIONS, ":!sims/tests")
 REPLICAS = ("crates/replica", "crates/map")
@@ -120,7 +120,7 @@ PARTS = [
          CAMPAIGNS, HOSTS),
     Part("device", "200 random faults on two nodes with a real quorum device", "crates/xtask/lab long_faults_with_a_quorum_device", PROGRAMS, lane=HOSTS),
     Part("links", "failing links under load, with four changes of the key", "RINGWRIGHT_ROUNDS=4 crates/xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
-    Part("systems", "the README's example with musl and under wine", "crates/xtask/systems {}", (*LIBRARY, "crates/xtask/systems", "README.md"),
+    Part("systems", "the leader example with musl and under wine", "crates/xtask/systems {}", (*LIBRARY, "crates/xtask/systems", "docs/embedding/cluster.md"),
          ("musl", "wine"), HOSTS),
     task("installed", "the Debian package on hosts with systemd", "crates/xtask/deb", "crates/xtask/booted.sh"),
     task("first-cluster", "the tutorial, line by line", "crates/xtask/deb", "crates/xtask/booted.sh", "docs/operating/first-cluster.md"),

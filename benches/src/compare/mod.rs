@@ -2,6 +2,7 @@
 //! against real processes.
 //!
 //! To add a protocol, implement [`Member`] and pass a [`Protocol`] to [`main`]. `examples/heartbeats.rs` does that.
+//! To compare its versions with each other, pass it to [`bench()`].
 
 mod agent;
 mod checkpoint;
@@ -107,6 +108,18 @@ pub fn main(more: Vec<Protocol>) -> ExitCode {
         Some(Command::Merge { files }) => publish(&merge(files)?, &line.out),
         None => measure(&line, &all),
     })
+}
+
+/// Runs the benchmark of `cargo bench` for these protocols, with its baselines and plots. Call it
+/// from the `main` of a bench target that has `harness = false`.
+#[must_use]
+pub fn bench(protocols: Vec<Protocol>) -> ExitCode {
+    let subject = |protocol: Protocol| ringwright_convergence::Subject {
+        name: protocol.name().into(),
+        label: plan::ProtocolInfo::new(&protocol).label(),
+        simulate: Box::new(move |nodes, trial| protocol.simulate(nodes, trial)),
+    };
+    ringwright_convergence::main(&protocols.into_iter().map(subject).collect::<Vec<_>>())
 }
 
 fn measure(line: &CommandLine, all: &[Protocol]) -> Outcome {

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use ringwright_conf::term::Failure;
-use ringwright_run::bench::convergence::{NetworkOptions, parse_hours, trade_off_trials};
+use ringwright_run::bench::convergence::trade_off_trials;
+use ringwright_run::bench::network::{NetworkOptions, parse_hours};
 use ringwright_run::bench::shard::Part;
 use ringwright_sims::convergence::{Measurement, Profile, Scenario, Trial, Waits};
 use serde::{Deserialize, Serialize};
@@ -309,6 +310,14 @@ pub(super) struct ProtocolInfo {
 }
 
 impl ProtocolInfo {
+    pub(super) fn new(protocol: &Protocol) -> Self {
+        Self {
+            name: protocol.name().into(),
+            about: protocol.about.clone(),
+            is_ring: protocol.is_ring(),
+        }
+    }
+
     /// Returns true for ringwright's two modes.
     pub(super) fn is_ours(&self) -> bool {
         ["fast", "patient"].contains(&self.name.as_str())
@@ -339,17 +348,12 @@ pub(super) struct Results {
 
 impl Results {
     pub(super) fn new(protocols: &[&Protocol], shard: (Part, u64), runs: Vec<Run>) -> Self {
-        let describe = |it: &&Protocol| ProtocolInfo {
-            name: it.name().into(),
-            about: it.about.clone(),
-            is_ring: it.is_ring(),
-        };
         let mut results = Self::default();
         results.add(Self {
             protocols: protocols
                 .iter()
                 .filter(|it| runs.iter().any(|run| run.job.protocol == it.name()))
-                .map(describe)
+                .map(|it| ProtocolInfo::new(it))
                 .collect(),
             shards: vec![shard],
             missing_runs: 0,

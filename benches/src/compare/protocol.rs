@@ -26,7 +26,8 @@ const GOSSIP_CUT_MS: u32 = 5500;
 /// The same for corosync and ringwright's patient mode.
 const PATIENT_CUT_MS: u32 = 11_000;
 /// The trade-off scales each protocol's timers so that a cut takes about these times in ms. They include all protocols' defaults.
-const SWEPT_CUTS_MS: [u32; 6] = [110, FAST_CUT_MS, 660, 1980, GOSSIP_CUT_MS, PATIENT_CUT_MS];
+pub(super) const SWEPT_CUTS_MS: [u32; 6] =
+    [110, FAST_CUT_MS, 660, 1980, GOSSIP_CUT_MS, PATIENT_CUT_MS];
 /// How often serf tries to reach a lost member.
 const SERF_RECONNECT: Duration = Duration::from_secs(30);
 

@@ -70,7 +70,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "systems",
-        "compile for macOS, Windows and bare metal; or run the README's example with musl or wine",
+        "compile for macOS, Windows and bare metal; or run an example with musl or wine",
     ),
     (
         "upgrade",

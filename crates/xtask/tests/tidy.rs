@@ -59,6 +59,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
     BTreeMap::from([
         ("map", ""),
         ("faults", ""),
+        ("picture", ""),
         ("scheduler", ""),
         ("totem", "map"),
         ("replica", "map"),
@@ -69,10 +70,11 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("ringwright", "map totem node runtime replica"),
         (
             "turmoil",
-            "map totem node conf runtime ringwright faults step",
+            "map totem node conf runtime ringwright faults picture step",
         ),
         ("step", "map totem node conf faults"),
-        ("run", "totem node scheduler conf step"),
+        ("run", "totem node scheduler conf step picture"),
+        ("convergence", "conf step run"),
         ("web", "step run conf"),
         ("model", "totem node step"),
         ("sims", "turmoil step"),
@@ -80,7 +82,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("explain", "totem node scheduler conf runtime step run sims"),
         (
             "benches",
-            "totem node scheduler conf runtime ringwright run sims testbed",
+            "totem node scheduler conf runtime ringwright run sims testbed convergence",
         ),
         ("testbed", "faults"),
         ("xtask", ""),

@@ -6,11 +6,10 @@
 //! "The report" in these modules is the public bug report of a split cluster that the scenarios are modelled on; its three machines and its
 //! corosync.conf are the default cluster.
 
-#[cfg(feature = "convergence")]
 pub mod bench;
 mod case;
-#[cfg(feature = "convergence")]
 pub mod convergence;
+pub mod master1;
 mod name;
 pub mod options;
 pub mod pages;

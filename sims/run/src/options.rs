@@ -25,9 +25,31 @@ pub struct RunOptions {
     /// Write a self-contained HTML page with the timeline
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Write the timeline as an SVG picture
+    /// Write the timeline as an SVG picture, with a lane for each node
     #[arg(long, value_name = "FILE")]
     pub svg: Option<PathBuf>,
+    /// Write the cluster at the end of the run as an SVG picture
+    #[arg(long, value_name = "FILE")]
+    pub picture: Option<PathBuf>,
+}
+
+impl RunOptions {
+    /// Returns true if there is any option besides the subject, its corosync.conf and `--html`.
+    pub fn changes_run_or_output(&self) -> bool {
+        let given = &self.subject_options;
+        let lists = [&given.files, &given.without];
+        let options = [
+            self.json,
+            self.verbose,
+            self.seed.is_some(),
+            self.svg.is_some(),
+            self.picture.is_some(),
+            given.implementation.is_some(),
+            given.until.is_some(),
+            given.nodes.is_some(),
+        ];
+        options.contains(&true) || lists.iter().any(|list| !list.is_empty())
+    }
 }
 
 /// The options of `run` and `sweep` that say what is simulated.

@@ -15,7 +15,7 @@ use ringwright_step::{Implementation, World};
 
 use crate::options::RunOptions;
 use crate::pages::html::{self, Page};
-use crate::pages::{figure, story};
+use crate::pages::{figure, film, story};
 use crate::subject::{SCRIPT, Subject};
 use crate::{SIM_RUN, UNEXPECTED, text};
 
@@ -42,7 +42,16 @@ pub fn run<W: World>(subject: &Subject, output: &RunOptions) -> Outcome {
         report.print(&mut out, output.verbose)?;
     }
     if let Some(path) = &output.html {
-        report.page().write(path)?;
+        let ours = subject.with_ringwright().map(|ours| ours.run::<W>(seed));
+        // ringwright may refuse a file that corosync accepts.
+        report
+            .page(ours.and_then(Result::ok).as_ref())
+            .write(path)?;
+    }
+    if let Some(path) = &output.picture {
+        let timeline = &report.run.timeline;
+        let film = film(&story::software_of(timeline), timeline);
+        html::write(path, &film.last_picture())?;
     }
     if let Some(path) = &output.svg {
         html::write(
@@ -141,7 +150,7 @@ impl Report {
 
     /// Prints how the same seed of `master1` ends with each remedy, and the commands for other interesting seeds.
     fn print_remedies(&self, out: &mut dyn Write) -> std::io::Result<()> {
-        writeln!(out, "{BOLD}The same day{BOLD:#}")?;
+        writeln!(out, "{BOLD}The same start{BOLD:#}")?;
         for (remedy, [groups, address]) in &self.remedied {
             writeln!(out, "  {remedy:<26}{groups}\n  {:<26}{address}", "")?;
         }
@@ -263,17 +272,20 @@ impl Report {
         writeln!(out, "Replay  {}", self.subject.replay_command(self.seed))
     }
 
-    fn page(&self) -> Page {
+    /// Returns the page. `ours` is the same run with ringwright, which is shown beside corosync.
+    fn page(&self, ours: Option<&Run>) -> Page {
         let mut page = Page::new(&self.title());
         let sentence = self.subject.description();
         page.text(&format!("{}: {sentence}.", self.subject.name));
+        let runs = [&self.run].into_iter().chain(ours);
+        page.films(&runs.map(|run| &run.timeline).collect::<Vec<_>>());
         page.text(&format!("{}.", self.conditions()));
         page.text(&format!("At the end: {}.", self.result().join("; ")));
         if !self.remedied.is_empty() {
             let row =
                 |(remedy, result): &(&str, [String; 2])| vec![(*remedy).into(), result.join("; ")];
             let rows: Vec<Vec<String>> = self.remedied.iter().map(row).collect();
-            page.table(&["The same day", "At the end"], &rows);
+            page.table(&["The same start", "At the end"], &rows);
             page.text(NOT_PROVEN);
         }
         page.timeline("", "", &self.run.timeline);

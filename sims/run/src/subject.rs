@@ -179,6 +179,17 @@ impl Subject {
         name::find(&self.name).map_or("a script", SubjectKind::sentence)
     }
 
+    /// Returns the same subject with ringwright in corosync's place. Returns `None` if ringwright
+    /// runs already, or if the scenario doesn't support ringwright.
+    pub(crate) fn with_ringwright(&self) -> Option<Self> {
+        let wanted = Some(Implementation::Ringwright).filter(|it| *it != self.implementation)?;
+        let kind = name::find(&self.name).ok();
+        Some(Self {
+            implementation: implementation(kind, Some(wanted), false).ok()?,
+            ..self.clone()
+        })
+    }
+
     /// Returns the kind of schedule, unless it is a scenario or a script.
     pub(crate) fn schedule(&self) -> Option<Schedule> {
         self.name.parse().ok()

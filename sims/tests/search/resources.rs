@@ -228,7 +228,15 @@ fn fencing_that_takes_silence_for_success_fails() {
         "the power switch takes",
         "for fenced",
     ];
-    assert_has(&failure.unwrap(), &parts);
+    let failure = failure.unwrap();
+    assert_has(&failure, &parts);
+    // The first picture is the moment of the failure.
+    let page = std::fs::read_to_string(failure.page.unwrap()).unwrap();
+    let picture = page.split_once("aria-label=\"The cluster: ").unwrap().1;
+    assert_has(
+        &picture.split_once('"').unwrap().0,
+        &["both have the resource", ": cut."],
+    );
 }
 
 #[test]

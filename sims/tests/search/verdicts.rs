@@ -53,7 +53,7 @@ fn a_panic_in_any_task_on_any_host_is_reported_with_its_time_and_the_programs_ev
         );
         assert_has(
             &std::fs::read_to_string(failure.page.unwrap()).unwrap(),
-            &["handling &lt;it>"],
+            &["handling &lt;it&gt;"],
         );
     }
 }

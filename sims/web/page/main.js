@@ -1,7 +1,5 @@
 // The controls of the simulator. The page's address holds all state: each control changes the address, and `show` draws what it says.
 
-/** Above this number of nodes, the links are too dense to click. */
-const LINKED_NODES_MAX = 8;
 /** The least time between two clicked faults, in seconds. */
 const SPACING_MIN = 10;
 /** The pause in typing after which a file is simulated, in ms. */
@@ -9,20 +7,15 @@ const TYPING_PAUSE = 500;
 /** The end of every complete link. Chat and mail programs cut long links off. */
 const LINK_END = "&end";
 const SECONDS = { s: 1, ms: 1e-3, us: 1e-6, ns: 1e-9 };
-const REPORT = "A student's master1 sometimes started in a group of its own. The most likely cause is simulated here: another machine, "
-  + "a twin, has master1's address. Add faults, or paste your own corosync.conf.";
+const REPORT = "A student ran corosync on three machines, to keep one floating IP address available. On some days master1 started in a "
+  + "group of its own, and nobody had the address. The likely cause is simulated here: another machine has master1's IP address. "
+  + "The line two_node in the file then makes corosync wait for all three. With ringwright, two that reach each other serve. "
+  + "Click the other machine to remove it.";
 
 const part = (id) => document.getElementById(id);
 
 function element(name, properties, ...children) {
   const node = Object.assign(document.createElement(name), properties);
-  node.append(...children);
-  return node;
-}
-
-function shape(name, attributes, ...children) {
-  const node = document.createElementNS("http://www.w3.org/2000/svg", name);
-  for (const [key, value] of Object.entries(attributes)) node.setAttribute(key, value);
   node.append(...children);
   return node;
 }
@@ -56,10 +49,11 @@ function state() {
   return { conf: given.get("conf"), program: value("program"), seed: value("seed"), script: value("script") };
 }
 
-function change(changes) {
+/** Changes the state. With `playFrom`, the new run is played from that second on. */
+function change(changes, playFrom) {
   const entries = Object.entries({ ...state(), ...changes }).filter(([, value]) => value !== null);
   history.pushState(null, "", "#" + new URLSearchParams(entries) + LINK_END);
-  show();
+  show(playFrom);
 }
 
 /** Returns the time of a line such as `10s crash 1`, in seconds. */
@@ -84,45 +78,45 @@ function conditionAt(lines, time) {
   return { running, paused, isCut: (a, b) => cut.has(a + " " + b) };
 }
 
-function drawLinks(nodes, isCut, add) {
-  const placed = nodes.map((node, index) => {
-    const angle = 2 * Math.PI * index / nodes.length;
-    return { ...node, x: 64 * Math.sin(angle), y: -64 * Math.cos(angle) };
-  });
-  const links = placed.flatMap((a, index) => placed.slice(index + 1).map((b) => {
-    const ends = { x1: a.x, y1: a.y, x2: b.x, y2: b.y }, verb = isCut(a.id, b.id) ? "mend" : "cut";
-    const label = `${verb} the link between ${a.name} and ${b.name}`;
-    const link = shape("g", { class: verb === "mend" ? "cut" : "", role: "button", tabindex: 0, "aria-label": label },
-      shape("title", {}, label), shape("line", ends), shape("line", { ...ends, class: "target" }));
-    link.onclick = () => add(`${verb} ${a.id} <> ${b.id}`);
-    link.onkeydown = (event) => { if (event.key === "Enter") link.onclick(); };
-    return link;
-  }));
-  // An id that corosync derives from an address is too long for a circle.
-  const circles = placed.flatMap(({ id, x, y }) => [shape("circle", { cx: x, cy: y, r: 14 }), shape("text", { x, y }, id % 1000)]);
-  part("links").replaceChildren(...links, ...circles);
-  part("links").style.display = nodes.length ? "" : "none";
+/** The nodes and the script's lines that the pictures show. */
+let shown = { nodes: [], lines: [] };
+
+/** Returns what a click on a machine or a link of a picture does at the slider's time: a label and a command. */
+function actionOf({ dataset }, time) {
+  const { running, paused, isCut } = conditionAt(shown.lines, time);
+  const name = (id) => shown.nodes.find((node) => node.id === id).name;
+  if (dataset.twin) return ["Remove the other machine", `twin ${dataset.twin} off; ${time}s forget ${shown.nodes.map((node) => node.id)}`];
+  if (dataset.link) {
+    const [a, b] = dataset.link.split(" ").map(Number), verb = isCut(a, b) ? "mend" : "cut";
+    return [`${verb} the link between ${name(a)} and ${name(b)}`, `${verb} ${a} <> ${b}`];
+  }
+  const id = Number(dataset.machine), others = shown.nodes.map((node) => node.id).filter((other) => other !== id);
+  const [verb, command] = !running.has(id) ? ["Start", `start ${id}`]
+    : paused.has(id) ? ["Resume", `resume ${id}`]
+    : others.length && others.every((other) => isCut(id, other)) ? ["Reconnect", `mend ${id} <> ${others}`]
+    : { cut: ["Cut off", `cut ${id} <> ${others}`], kill: ["Kill", `crash ${id}`], pause: ["Pause", `pause ${id}`] }[part("action").value];
+  return [`${verb} ${name(id)}`, command];
 }
 
-/** Draws the controls as they are at the chosen time. */
-function drawControls(nodes, lines) {
-  const time = Math.max(0, Number(Number(part("time").value).toFixed(3)));
-  const { running, paused, isCut } = conditionAt(lines, time);
-  const setLines = (all) => change({ script: all.sort((a, b) => timeOf(a) - timeOf(b)).join("; ") });
-  const add = (command) => setLines([...lines, `${time}s ${command}`]);
-  drawLinks(nodes.length <= LINKED_NODES_MAX ? nodes : [], isCut, add);
-  part("nodes").replaceChildren(...nodes.map(({ id, name }) => {
-    const others = nodes.map((it) => it.id).filter((it) => it !== id);
-    const button = (text, command, disabled = false) =>
-      element("td", {}, element("button", { ariaLabel: `${text} ${name}`, disabled, onclick: () => add(command) }, text));
-    return element("tr", {}, element("td", {}, `${id}: ${name}`),
-      running.has(id) ? button("Kill", `crash ${id}`) : button("Start", `start ${id}`),
-      paused.has(id) ? button("Resume", `resume ${id}`) : button("Pause", `pause ${id}`, !running.has(id)),
-      others.some((it) => !isCut(id, it)) ? button("Cut off", `cut ${id} <> ${others}`)
-        : button("Reconnect", `mend ${id} <> ${others}`, !others.length));
+/** Makes the machines and links of the pictures clickable. A click ends the past at the slider's time, and plays what follows. */
+function addButtons() {
+  const player = part("pictures").querySelector("cluster-player");
+  for (const target of part("pictures").querySelectorAll("[data-machine], [data-link], [data-twin]")) {
+    const label = actionOf(target, player.time / 1000)[0];
+    Object.assign(target, { role: "button", tabIndex: 0, ariaLabel: label });
+    target.onclick = () => {
+      const time = player.time / 1000, past = shown.lines.filter((line) => timeOf(line) <= time);
+      change({ script: [...past, `${time}s ${actionOf(target, time)[1]}`].join("; ") }, time);
+    };
+    target.onkeydown = (event) => { if (event.key === "Enter") target.onclick(); };
+  }
+}
+
+function drawScript(lines) {
+  part("script").replaceChildren(...lines.map((line, index) => {
+    const remove = () => change({ script: lines.toSpliced(index, 1).join("; ") });
+    return element("button", { ariaLabel: "Remove " + line, title: "Remove", onclick: remove }, line + " ✕");
   }));
-  part("script").replaceChildren(...lines.map((line, index) =>
-    element("button", { ariaLabel: "Remove " + line, title: "Remove", onclick: () => setLines(lines.toSpliced(index, 1)) }, line + " ✕")));
 }
 
 function drawFindings({ findings = [], unsupported = [], versions }, program) {
@@ -133,10 +127,10 @@ function drawFindings({ findings = [], unsupported = [], versions }, program) {
     ...unsupported.map((it) => element("p", {}, "ringwright refuses this file: " + it)));
 }
 
-function drawRuns(runs) {
+function drawRuns({ pictures, lanes = [], error }) {
   // The simulator has escaped all text in its HTML.
-  const column = ({ html, error }) => error ? element("pre", { className: "warning" }, error) : element("div", { innerHTML: html });
-  part("runs").replaceChildren(...runs.map(column));
+  part("pictures").replaceChildren(element(error ? "pre" : "div", error ? { className: "warning", textContent: error } : { innerHTML: pictures }));
+  part("runs").replaceChildren(...lanes.map((html) => element("div", { innerHTML: html })));
   for (const section of document.querySelectorAll("section.timeline")) {
     section.removeAttribute("id");
     // Warnings go below the pictures, so that both pictures begin at the same height.
@@ -148,12 +142,12 @@ function drawRuns(runs) {
 /** The nodes of the last file that had any. */
 let nodeIds = "";
 
-async function show() {
+async function show(playFrom) {
   abandon();
   const { conf, program, seed, script } = state();
   document.body.ariaBusy = "true";
-  part("status").textContent = "Simulating…";
-  part("story").textContent = conf === null && script.includes("twin") ? REPORT : "The same faults hit corosync and ringwright.";
+  part("story").textContent = conf === null && script.includes("twin") ? REPORT : "The same faults hit corosync and ringwright."
+    + (conf === null ? " Both have the student's corosync.conf, whose line two_node lets corosync give quorum to both sides of a cut." : "");
   if (location.hash && !location.hash.endsWith(LINK_END)) {
     part("story").prepend(element("b", {}, "This link seems to be cut off, so it may show another run than its author saw. "));
   }
@@ -164,12 +158,13 @@ async function show() {
   const lines = script.trim() ? script.split(/[;\n]/).map((it) => it.trim()).filter(Boolean) : nodes.map((it) => `0s start ${it.id}`);
   // corosync gets the time to react to each fault.
   const spacing = Math.ceil((checked.timeout ?? 1) * 1.2 / SPACING_MIN) * SPACING_MIN, last = Math.ceil(Math.max(0, ...lines.map(timeOf)));
-  part("time").value = last + spacing;
-  part("time").oninput = () => drawControls(nodes, lines);
-  drawControls(nodes, lines);
+  drawScript(lines);
   drawFindings(checked, program);
-  const run = (program) => ask({ ask: "run", conf, program, seed, script: lines.join("; "), until: last + 2 * spacing });
-  drawRuns(checked.error ? [checked] : await Promise.all([program, "ringwright"].map(run)));
+  part("file").open ||= Boolean(checked.error);
+  const runs = checked.error ? checked : await ask({ ask: "run", conf, program, seed, script: lines.join("; "), until: last + (last ? 1 : 2) * spacing });
+  shown = { nodes, lines };
+  drawRuns(runs);
+  if (playFrom !== undefined) part("pictures").querySelector("cluster-player")?.play(playFrom * 1000);
   abandon();
   part("status").textContent = "";
   document.body.ariaBusy = "false";
@@ -202,7 +197,9 @@ part("program").onchange = () => change({ program: part("program").value });
 part("report").onclick = () => change({ conf: null, program: null, seed: null, script: null });
 part("clear").onclick = () => change({ script: "" });
 part("seed").onclick = () => change({ seed: Math.floor(Math.random() * 1e6) });
-addEventListener("popstate", show);
+part("action").onchange = addButtons;
+part("pictures").addEventListener("scene", addButtons);
+addEventListener("popstate", () => show());
 part("shared").textContent = start.style;
 document.querySelector(".patterns").innerHTML = start.patterns;
 show();

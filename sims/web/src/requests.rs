@@ -33,7 +33,7 @@ enum Request {
         /// The version of corosync that it is for.
         program: Implementation,
     },
-    /// One run.
+    /// The same run with corosync and with ringwright.
     Run(Run),
 }
 
@@ -42,7 +42,7 @@ enum Request {
 struct Run {
     /// The text of corosync.conf.
     conf: Option<String>,
-    /// The daemon.
+    /// The version of corosync, which ringwright is compared with.
     program: Implementation,
     /// The commands and their times.
     script: String,
@@ -111,42 +111,45 @@ fn check(conf: Option<&str>, program: Implementation) -> Value {
     json!({ "findings": findings, "unsupported": unsupported, "versions": versions, "nodes": nodes, "timeout": (timing.token() + timing.consensus()).as_secs_f64() })
 }
 
+/// Returns the HTML of the pictures, and of each daemon's lanes.
 fn run(request: &Run) -> Result<Value, Failure> {
+    let seed = number(&request.seed).map_err(|error| Failure::new(format!("seed: {error}")))?;
+    let (mut timelines, mut lanes) = (Vec::new(), Vec::new());
+    for program in [request.program, Implementation::Ringwright] {
+        let subject = subject(request, program)?;
+        let (run, title) = (subject.run::<Step>(seed)?, story::implementation(program));
+        let result = ringwright_run::result(&run.timeline, true).join("; ");
+        let mut page = Page::new(&title);
+        page.timeline(&title, &format!("At the end: {result}."), &run.timeline);
+        if let Some(violation) = &run.violation {
+            page.warning(&format!("property broken: {violation}"));
+        }
+        page.text(&format!(
+            "This command replays the run, and prints the digest {}:",
+            run.digest
+        ));
+        page.code(&subject.replay_command(seed));
+        lanes.push(page.into_body());
+        timelines.push(run.timeline);
+    }
+    let mut pictures = Page::new("");
+    pictures.films(&timelines.iter().collect::<Vec<_>>());
+    Ok(json!({ "pictures": pictures.into_body(), "lanes": lanes }))
+}
+
+fn subject(request: &Run, program: Implementation) -> Result<Subject, Failure> {
     let options = SubjectOptions {
         name: None,
         script: Some(request.script.clone()),
         confs: request.conf.iter().map(|_| CONF.into()).collect(),
         files: Vec::new(),
-        implementation: Some(request.program),
+        implementation: Some(program),
         engine: None,
         without: Vec::new(),
         until: Some(Duration::from_secs(request.until.into())),
         nodes: None,
     };
-    let subject = Subject::with_reader(&options, SIM_RUN, &|_| {
+    Subject::with_reader(&options, SIM_RUN, &|_| {
         Ok(request.conf.clone().unwrap_or_default())
-    })?;
-    let seed = number(&request.seed).map_err(|error| Failure::new(format!("seed: {error}")))?;
-    let (run, title) = (
-        subject.run::<Step>(seed)?,
-        story::implementation(request.program),
-    );
-    let mut page = Page::new(&title);
-    page.timeline(
-        &title,
-        &format!(
-            "At the end: {}.",
-            ringwright_run::result(&run.timeline, true).join("; ")
-        ),
-        &run.timeline,
-    );
-    if let Some(violation) = &run.violation {
-        page.warning(&format!("property broken: {violation}"));
-    }
-    page.text(&format!(
-        "This command replays the run, and prints the digest {}:",
-        run.digest
-    ))
-    .code(&subject.replay_command(seed));
-    Ok(json!({ "html": page.into_body() }))
+    })
 }

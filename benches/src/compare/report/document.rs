@@ -6,7 +6,6 @@ use std::io::{self, Write};
 use std::path::Path;
 
 use ringwright_conf::term::{Failure, width};
-use ringwright_run::bench::chart::{self, Chart};
 use ringwright_run::bench::table::{Table, wrapped};
 use ringwright_run::pages::html::{self, Page};
 
@@ -21,8 +20,8 @@ pub(super) enum Block {
     Text(String),
     /// A table.
     Table(Table),
-    /// A chart, and the name of its own file without the extension.
-    Chart(String, Chart),
+    /// The name of a chart's own file without the extension, and the chart as SVG.
+    Chart(String, String),
 }
 
 /// A whole report.
@@ -38,18 +37,20 @@ impl Document {
         self.0.push(Block::Text(text.into()));
     }
 
-    /// Writes the page, the text and each chart into a directory, and prints the text.
+    /// Writes the page, the text and each chart into a directory, and prints the text. The page
+    /// begins with the charts.
     pub(in crate::compare) fn publish(&self, directory: &Path) -> Result<(), Failure> {
         let mut page = Page::new("Membership convergence");
-        for block in &self.0 {
+        let mut blocks: Vec<_> = self.0.iter().collect();
+        blocks.sort_by_key(|block| !matches!(block, Block::Chart(..)));
+        for block in blocks {
             match block {
                 Block::Heading(text) => _ = page.heading(text),
                 Block::Text(text) => _ = page.text(text),
                 Block::Table(table) => table.add_to(&mut page),
-                Block::Chart(name, chart) => {
-                    let svg = chart::svg(chart);
-                    page.chart(&svg);
-                    html::write(&directory.join(format!("{name}.svg")), &svg)?;
+                Block::Chart(name, svg) => {
+                    page.chart(svg);
+                    html::write(&directory.join(format!("{name}.svg")), svg)?;
                 }
             }
         }

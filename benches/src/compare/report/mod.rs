@@ -44,11 +44,11 @@ pub(super) fn build(results: &Results) -> Document {
     for (index, ((nodes, profile), runs)) in scenarios.iter().enumerate() {
         sections::add_scenarios(&mut document, (*nodes, *profile), runs, index == 0);
     }
-    for (index, (profile, runs)) in sizes.iter().enumerate() {
-        sections::add_sizes(&mut document, *profile, runs, index);
-    }
     for (nodes, runs) in study(Study::TradeOff).group_by(|job| job.nodes) {
         sections::trade_off(&mut document, nodes, &runs);
+    }
+    for (index, (profile, runs)) in sizes.iter().enumerate() {
+        sections::add_sizes(&mut document, *profile, runs, index);
     }
     for (profile, real) in study(Study::Real).group_by(|job| job.trial.profile) {
         let simulated = study(Study::RealSimulated).filter(|job| job.trial.profile == profile);

@@ -1,17 +1,17 @@
 //! The sections of the comparison's report: the tables, charts and captions of each study.
 
 use ringwright_conf::term::counted;
-use ringwright_run::bench::chart::{self, Chart, Measure, Panel, Point, Spacing};
-use ringwright_run::bench::convergence::{
-    Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, time_axis, trade_off_chart,
-};
-use ringwright_run::bench::sample::Sample;
+use ringwright_run::bench::chart::{self, Chart, Measure, Panel, Point, Setting, Spacing};
+use ringwright_run::bench::convergence::{Summary, time_axis};
+use ringwright_run::bench::intervals::{TRADE_OFF_HEAD, TRADE_OFF_LEGEND};
+use ringwright_run::bench::sample::{Sample, float};
 use ringwright_run::bench::table::{self, Table};
 use ringwright_sims::convergence::{LASTING, Profile, Scenario};
 
 use super::document::{Block, Document};
 use super::runs::Runs;
 use crate::compare::plan::{ProtocolInfo, Results};
+use crate::compare::protocol::SWEPT_CUTS_MS;
 
 /// The ratio between real processes and their simulation beyond which a figure is marked, in either direction.
 const RATIO_MAX: f64 = 1.5;
@@ -149,7 +149,7 @@ pub(super) fn add_sizes(document: &mut Document, profile: Profile, runs: &Runs<'
         format!("sizes-{}", index + 1)
     };
     document.0.extend([
-        Block::Chart(name, sizes_chart(profile, runs)),
+        Block::Chart(name, chart::svg(&sizes_chart(profile, runs))),
         Block::Table(rows),
     ]);
 }
@@ -228,8 +228,11 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
          for all protocols, but a daemon may refuse the shortest timers. A cluster first idles, and then a node is cut off. Compare \
          protocols at the same rate of exclusions (Chen, Toueg and Aguilera, 2002), and mind the bytes. {TRADE_OFF_LEGEND}"
     ));
-    let (mut panels, mut tables) = (Vec::new(), Vec::new());
-    for (profile, runs) in runs.group_by(|job| job.trial.profile) {
+    for (index, (profile, runs)) in runs
+        .group_by(|job| job.trial.profile)
+        .into_iter()
+        .enumerate()
+    {
         let mut rows = table(1, ["protocol", "timers"].into_iter().chain(TRADE_OFF_HEAD));
         let (mut lines, mut hours) = (Vec::new(), 0.0_f64);
         for protocol in runs.protocols {
@@ -248,23 +251,19 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
                 ];
                 row.extend(summary.trade_off_cells(nodes));
                 rows.row(row);
-                points.extend(summary.trade_off_point());
+                points.extend(summary.setting(scale == 100));
                 hours = hours.max(summary.idle_hours());
             }
-            lines.push(points);
+            lines.extend((!points.is_empty()).then(|| (protocol.label(), points)));
         }
-        let heading = match (
-            profile.stall_interval_s,
-            f64::from(profile.loss_permille) / 10.0,
-        ) {
-            (0, loss) => format!("{loss} % loss"),
-            (_, 0.0) if profile.pauses_process => "processes that pause".into(),
-            (_, 0.0) => "hosts that stall".into(),
-            (_, loss) => format!("stalls and {loss} % loss"),
-        };
-        // The limit holds for detectors that only have silence to go by.
-        lines.push(best_possible(nodes, &runs));
-        panels.push((heading, lines));
+        if profile.stall_interval_s > 0 {
+            lines.push(("ideal timeout".into(), best_possible(nodes, &runs)));
+        }
+        let svg = chart::trade_off(&conditions(nodes, profile), "default", &lines);
+        document.0.push(Block::Chart(
+            format!("trade-off-{nodes}-{}", index + 1),
+            svg,
+        ));
         let caption = format!(
             "Each row covers up to {} hours, with {profile}.{}",
             table::three_digits(hours),
@@ -274,30 +273,39 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
                 ""
             }
         );
-        tables.extend([Block::Text(caption), Block::Table(rows)]);
+        document
+            .0
+            .extend([Block::Text(caption), Block::Table(rows)]);
     }
-    let subtitle = format!(
-        "{nodes} simulated nodes. Each point is one setting of a protocol's timers; lower and further left is better. Bars are 95 % confidence intervals. Settings whose views never agree are left out."
-    );
-    let chart = trade_off_chart(
-        subtitle,
-        [runs.names(), vec!["best possible by silence".into()]].concat(),
-        panels,
-    );
-    document
-        .0
-        .push(Block::Chart(format!("trade-off-{nodes}"), chart));
-    document.0.extend(tables);
 }
 
-/// The shortest detection time on the best possible curve, in seconds.
-const BEST_TIME_MIN: f64 = 0.05;
-/// The most points of that curve.
-const BEST_POINTS_MAX: usize = 32;
+/// Says what disturbs the cluster of a trade-off, in fewer words than the profile does.
+fn conditions(nodes: u32, profile: Profile) -> String {
+    let hosts = match (profile.stall_interval_s, profile.pauses_process) {
+        (0, _) => None,
+        (_, true) => Some("process pauses"),
+        (_, false) => Some("host stalls"),
+    };
+    let stalls = hosts.map(|hosts| {
+        let (every, longest) = (
+            profile.stall_interval_s,
+            f64::from(profile.stall_max_ms) / 1e3,
+        );
+        format!(" Each {hosts} for up to {longest} s, every {every} s on average.")
+    });
+    let loss = match f64::from(profile.loss_permille) / 10.0 {
+        0.0 => String::new(),
+        percent => format!(" The network loses {percent} % of all packets."),
+    };
+    format!(
+        "{nodes} simulated nodes.{}{loss}",
+        stalls.unwrap_or_default()
+    )
+}
 
-/// Returns the curve of a detector that excludes only the hosts whose stalls outlast its detection time. Loss sets no such limit, because
-/// more probes make up for it.
-fn best_possible(nodes: u32, runs: &Runs<'_>) -> Vec<Point> {
+/// Returns the settings of a detector that excludes only the hosts whose stalls outlast its
+/// detection time. No detector that has only silence to go by can do better.
+fn best_possible(nodes: u32, runs: &Runs<'_>) -> Vec<Setting> {
     // Of the trials with one seed, the longest has the stalls of the shorter trials too.
     let by_seed = runs.group_by(|job| job.trial.seed).into_iter();
     let trials: Vec<_> = by_seed
@@ -307,19 +315,17 @@ fn best_possible(nodes: u32, runs: &Runs<'_>) -> Vec<Point> {
         .iter()
         .map(|it| f64::from(it.idle_seconds) / 3600.0)
         .sum();
-    let mut stalls: Vec<_> = trials
-        .iter()
-        .flat_map(|it| it.idle_stalls(nodes))
-        .map(|it| it.as_secs_f64())
-        .filter(|it| *it >= BEST_TIME_MIN)
-        .collect();
-    stalls.sort_by(|one, other| other.total_cmp(one));
-    let step = stalls.len().div_ceil(BEST_POINTS_MAX).max(1);
-    (0..)
-        .zip(stalls)
-        .step_by(step)
-        .filter_map(|(longer, time)| Some(Sample::new([time])?.point(f64::from(longer) / hours)))
-        .collect()
+    let stalls: Vec<_> = trials.iter().flat_map(|it| it.idle_stalls(nodes)).collect();
+    let setting = |ms: u32| {
+        let seconds = f64::from(ms) / 1e3;
+        let longer = stalls.iter().filter(|stall| stall.as_secs_f64() > seconds);
+        Setting {
+            seconds,
+            exclusions: float(longer.count() as u64) / hours,
+            is_default: false,
+        }
+    };
+    SWEPT_CUTS_MS.map(setting).into()
 }
 
 /// A figure of real processes, and the same figure of their simulation.

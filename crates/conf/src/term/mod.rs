@@ -4,6 +4,7 @@
 mod conf;
 mod count;
 mod failure;
+mod finding;
 mod source;
 mod width;
 
@@ -15,6 +16,7 @@ use clap::Parser;
 pub use conf::{File, STDIN, UNUSABLE, cluster, key_file, read, unusable};
 pub use count::counted;
 pub use failure::{CONFIG_REFUSED, Failure};
+pub use finding::{colour, finding, sanitized};
 pub use source::{diagnostic, snippet, source};
 pub use width::{width, wrapped};
 

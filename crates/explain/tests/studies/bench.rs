@@ -46,7 +46,7 @@ fn the_reports_file_is_answered_in_words_and_tables() {
     for said in [
         "With my.conf and 3 nodes, ringwright is fast, but patient under Pacemaker",
         "When a node's process is killed, the others' new ring is ready after",
-        "the time without quorum is unlimited in 2 of 2 runs",
+        "no quorum for an unlimited time in 2 of 2 runs",
         "no healthy node was excluded",
         "over udpu, with a token timeout of 3.65 s",
     ] {
@@ -129,7 +129,7 @@ fn what_a_median_would_hide_is_said() {
         (
             plain.replace("nodeid: 1", "nodeid: 1\n quorum_votes: 5"),
             "--faults kill --seeds 12",
-            "the time without quorum is unlimited in",
+            "no quorum for an unlimited time in",
         ),
         (
             REPORT.replace("two_node: 1", "expected_votes: 9"),

@@ -213,6 +213,9 @@ fn summary(
         (Some(_), Some(_)) if manager.waits_for_leases() => {
             Some("the leases that other nodes may hold have to expire".into())
         }
+        (Some(_), Some(next)) if node.is_some_and(|node| node.to_string() != next.as_str()) => {
+            Some(format!("it is about to move to node {next}"))
+        }
         (Some(_), Some(next)) => Some(format!("it is about to start on node {next}")),
         (Some(change), None) => Some(format!("it is about to {}", change.verb.name())),
         (None, _) => node.is_none().then(|| "no node may run it".into()),
@@ -221,7 +224,7 @@ fn summary(
     let nowhere = if is_quorate {
         "nowhere"
     } else {
-        "on no node in sight"
+        "on no node that this node reaches"
     };
     let place = node.map_or(nowhere.into(), |node| format!("on node {node}"));
     format!(

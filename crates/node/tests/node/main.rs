@@ -25,7 +25,7 @@ fn the_worker_moves_within_about_one_lease_after_a_cut_or_a_kill() {
     let why = cluster.processes[&old].node.why("worker").unwrap();
     assert_eq!(
         why.summary,
-        "worker runs on no node in sight: this node's partition has no quorum"
+        "worker runs on no node that this node reaches: this node's partition has no quorum"
     );
     assert!(cluster.processes[&old].started.is_empty());
     cluster.cut.clear();

@@ -58,11 +58,11 @@ pub fn remedies(seed: u64, options: &Options) -> [(&'static str, Case); 3] {
         ..*options
     };
     [
-        ("without the second owner", sole_owner),
+        ("remove that machine", sole_owner),
         (
-            "without `two_node: 1`",
+            "remove `two_node: 1`",
             MASTER1.case(seed, &without_two_node),
         ),
-        ("with ringwright", MASTER1.case(seed, &ours)),
+        ("run ringwright", MASTER1.case(seed, &ours)),
     ]
 }

@@ -5,16 +5,18 @@
 //! (`no-quorum-policy=stop`), and so does a member that leaves gracefully. A paused or send-only node doesn't stop it, and the kernel keeps
 //! it when a daemon is killed or aborts. In measurements, two hosts kept the address permanently after corosync on the owner got SIGKILL.
 //!
-//! ringwright's addresses are leases, which the kernel lets expire [`LEASE`] after their holder was last in a quorate ring. Until then, a
-//! group that has lost the holder doesn't take the address over.
+//! ringwright's addresses are leases. The kernel lets a lease expire after its holder has lost
+//! quorum or fallen silent. Until then, no other machine takes the address over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Lane, Micros, Span, State};
 use crate::implementation::Implementation;
+use crate::settings::Settings;
 
-/// The longest time for which an address that isn't renewed stays on a ringwright machine: the default for three nodes.
-const LEASE: Micros = 8_000_000;
+/// The lease of a fast ring, and about what a patient ring's lease outlasts its timeouts by.
+/// Source: real daemons, in `docs/measurements/failover.md`.
+const LEASE: Micros = 500_000;
 
 /// A machine that has the address, or had it on a lease that may not have expired.
 #[derive(Clone, Copy, Debug, Default)]
@@ -26,7 +28,13 @@ struct Holder {
 }
 
 /// Splits the spans of all lanes where the address is added or removed.
-pub(super) fn place_address(lanes: &mut [Lane]) {
+pub(super) fn place_address(lanes: &mut [Lane], settings: &Settings) {
+    let timing = &settings.timing;
+    let is_patient = timing.patience().is_some() || !settings.quorum.exclusivity().is_plain();
+    // A patient ring's lease outlasts any pause that the ring itself survives.
+    let timeouts =
+        super::micros(ringwright_totem::Instant::ZERO + timing.token() + timing.consensus());
+    let pause_max = LEASE + if is_patient { timeouts } else { 0 };
     let mut changes: BTreeSet<Micros> = lanes
         .iter()
         .flat_map(|lane| &lane.spans)
@@ -35,11 +43,9 @@ pub(super) fn place_address(lanes: &mut [Lane]) {
     let mut holders: BTreeMap<u32, Holder> = BTreeMap::new();
     let mut held: BTreeMap<u32, Vec<(Micros, bool)>> = BTreeMap::new();
     while let Some(now) = changes.pop_first() {
-        let states: Vec<(&Lane, &Span)> = lanes
-            .iter()
-            .map(|lane| (lane, span_at(lane, now)))
-            .collect();
-        let lease_ends = step(now, &states, &mut holders);
+        let states: Vec<(&Lane, &Span)> =
+            lanes.iter().map(|lane| (lane, lane.span_at(now))).collect();
+        let lease_ends = step(now, &states, &mut holders, pause_max);
         changes.extend(lease_ends.filter(|&end| states.iter().any(|(_, span)| end < span.to)));
         for (lane, _) in &states {
             let holder = holders.get(&lane.node);
@@ -58,14 +64,6 @@ pub(super) fn place_address(lanes: &mut [Lane]) {
     }
 }
 
-fn span_at(lane: &Lane, now: Micros) -> &Span {
-    let next = lane.spans.partition_point(|span| span.to <= now);
-    lane.spans
-        .get(next)
-        .or(lane.spans.last())
-        .expect("a lane has a span")
-}
-
 /// Returns true if the daemon can't act in this state, so that the address stays as it is.
 fn is_silent(state: &State) -> bool {
     matches!(state, State::Paused | State::SendOnly | State::Dead { .. })
@@ -81,6 +79,7 @@ fn step(
     now: Micros,
     states: &[(&Lane, &Span)],
     holders: &mut BTreeMap<u32, Holder>,
+    pause_max: Micros,
 ) -> impl Iterator<Item = Micros> + use<> {
     let mut ends = Vec::new();
     for (lane, span) in states {
@@ -90,7 +89,7 @@ fn step(
         let stays = if is_idle(&span.state) {
             false
         } else if lane.implementation == Implementation::Ringwright {
-            let end = lease_end(now, span, holder);
+            let end = lease_end(now, span, holder, pause_max);
             ends.extend(end);
             end.is_none_or(|end| end > now)
         } else {
@@ -107,13 +106,18 @@ fn step(
 }
 
 /// Returns when the lease of a holder that doesn't renew it expires.
-fn lease_end(now: Micros, span: &Span, holder: &mut Holder) -> Option<Micros> {
-    if span.state == State::Operational && span.quorate && !holder.stopped {
+fn lease_end(now: Micros, span: &Span, holder: &mut Holder, pause_max: Micros) -> Option<Micros> {
+    if !is_silent(&span.state) && span.quorate && !holder.stopped {
         holder.silent = None;
         return None;
     }
     holder.stopped |= !is_silent(&span.state) && span.settled && !span.quorate;
-    Some(*holder.silent.get_or_insert(now) + LEASE)
+    let lease = if span.state == State::Paused {
+        pause_max
+    } else {
+        LEASE
+    };
+    Some(*holder.silent.get_or_insert(now) + lease)
 }
 
 /// Gives the address to a member of a quorate group, unless a node outside may still have it on a lease.
@@ -130,7 +134,9 @@ fn assign_address(
     // Two groups that each had the address have merged.
     let surplus: Vec<u32> = owners.collect();
     holders.retain(|node, _| !surplus.contains(node));
-    let waits = implementation == Implementation::Ringwright && !holders.is_empty();
+    // A ring with a silent member orders no messages, so it can't decide on a new holder.
+    let is_stopped = group.acting.len() < group.members.len();
+    let waits = implementation == Implementation::Ringwright && (!holders.is_empty() || is_stopped);
     if let (None, false, Some(first)) = (owner, waits, group.acting.first()) {
         holders.insert(*first, Holder::default());
     }

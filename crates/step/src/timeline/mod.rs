@@ -48,6 +48,19 @@ pub struct Lane {
     pub rings: Vec<Ring>,
 }
 
+impl Lane {
+    /// Returns the span at a time, which is the last span from the end of the run on.
+    ///
+    /// # Panics
+    /// Panics if the lane has no span.
+    #[must_use]
+    pub fn span_at(&self, at: Micros) -> &Span {
+        let next = self.spans.partition_point(|span| span.to <= at);
+        let span = self.spans.get(next).or(self.spans.last());
+        span.expect("a lane has a span")
+    }
+}
+
 /// A period in which the state of a node doesn't change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Span {
@@ -150,7 +163,7 @@ impl Timeline {
         let mut lanes: Vec<Lane> = ids
             .map(|node| lane::build(history, settings, node, until))
             .collect();
-        floating::place_address(&mut lanes);
+        floating::place_address(&mut lanes, settings);
         let faults = history.applied.iter().map(|applied| Fault {
             at: micros(applied.at),
             command: applied.command.to_string(),

@@ -4,6 +4,7 @@
 
 mod failure;
 mod fault;
+mod film;
 mod machines;
 mod network;
 mod page;

@@ -1,7 +1,8 @@
-//! Writes the timeline of a failed run as an HTML page: lanes for faults, hosts and owners, above a
-//! table of all events.
+//! Writes a failed run as an HTML page: a picture of the cluster, lanes for faults, hosts and
+//! owners, and a table of all events.
 //!
-//! The pages of `ringwright-run` show the step engine's runs, and would add that engine to every user's build.
+//! The pages of `ringwright-run` show the step engine's runs, and would add that engine to every
+//! user's build. They only share the picture with this page.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
@@ -10,8 +11,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use std::{env, fs, io};
 
+use ringwright_picture::{SCRIPT, STYLE, escape, player};
 use tracing::Level;
 
+use super::film::film;
 use super::run::Run;
 use crate::timeline::{Entry, Event, Item};
 
@@ -51,12 +54,6 @@ pub(super) fn write(test: &str, run: &Run, report: &str) -> io::Result<PathBuf> 
     fs::create_dir_all(directory)?;
     fs::write(&path, page)?;
     Ok(path)
-}
-
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('\'', "&#39;")
 }
 
 fn item_name(Item { group, key }: &Item) -> String {
@@ -173,6 +170,13 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
         escape(report)
     )?;
     let end = run.time.max(Duration::from_millis(1));
+    if !run.work.nodes.is_empty() {
+        let picture = player(&[film(run)], end);
+        writeln!(
+            page,
+            "<style>{STYLE}</style>{picture}<script>{SCRIPT}</script>"
+        )?;
+    }
     let percent = |at: Duration| 100.0 * at.min(end).div_duration_f64(end);
     let rows = &run.timeline[run.timeline.len().saturating_sub(ROWS_MAX)..];
     writeln!(
@@ -206,6 +210,10 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
          Marks are log events: grey for routine, orange for warnings, purple for fencing. \
          A bar or a mark leads to its event.</p>"
     )?;
+    render_events(page, rows)
+}
+
+fn render_events(page: &mut String, rows: &[Entry]) -> fmt::Result {
     for class in ["members", "owners", "program", "warnings"] {
         writeln!(
             page,

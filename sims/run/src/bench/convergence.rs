@@ -1,111 +1,16 @@
-//! Command-line options and statistics for the benchmarks of membership convergence.
+//! Trials and statistics for the benchmarks of membership convergence.
 //!
 //! These benchmarks measure how long the nodes take to agree on the members after a fault, and how often they exclude a healthy node. The
 //! simulations are in `ringwright_step`; `ringwright bench` and the comparison with other protocols in `benches/` both use this module.
 
-use clap::{Args, ValueEnum};
 use ringwright_step::convergence::{Measurement, Outage, Profile, Scenario, Trial};
-use ringwright_step::host::ProcessorCost;
 
-use super::chart::{Chart, Measure, Panel, Point, Spacing};
-use super::sample::{Sample, count_interval, float};
+use super::chart::{Measure, Setting, Spacing};
+use super::sample::{Sample, float};
 use super::table;
 
 /// In each trial of a trade-off, an idle cluster is observed for at most this many seconds before a node is cut off.
 const IDLE_SECONDS: u32 = 600;
-
-/// The predefined network profiles.
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum NamedProfile {
-    /// A quiet local network
-    Lan,
-    /// Virtual machines, each of which stalls for 0.01 to 5 s four times an hour
-    Vm,
-    /// Processes that pause like the machines of `vm`, while their kernels go on
-    Pauses,
-    /// Three regions, with a round trip of 60 ms between them
-    Regions,
-    /// A network that loses 10 % of all packets
-    Lossy,
-}
-
-/// The options that describe the network.
-#[derive(Clone, Debug, Args)]
-#[command(next_help_heading = "Network")]
-pub struct NetworkOptions {
-    /// The profile of the network; the other options change single values of it
-    #[arg(long, value_name = "PROFILE", default_value = "lan")]
-    network: NamedProfile,
-    /// The least one-way latency in ms; up to as much again is added at random
-    #[arg(long, value_name = "MS", value_parser = |text: &str| scaled(text, 1000, 10_000))]
-    latency: Option<u32>,
-    /// The share of packets that each link loses, in percent
-    #[arg(long, value_name = "PERCENT", value_parser = |text: &str| scaled(text.trim_end_matches('%'), 10, 100))]
-    loss: Option<u32>,
-    /// The mean time between two stalls of the same host, in seconds; 0 means never
-    #[arg(long, value_name = "SECONDS")]
-    stall_every: Option<u32>,
-    /// The longest stall in ms [default: 5000]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u32).range(10..=600_000))]
-    stall_max: Option<u32>,
-    /// The processor time for sending or receiving one datagram, in µs
-    #[arg(long, value_name = "US", default_value_t = ProcessorCost::USUAL.datagram_us, value_parser = clap::value_parser!(u32).range(..=10_000))]
-    datagram_cost: u32,
-    /// Let all nodes share this many cores, as on one test machine [default: a core for each node]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
-    shared_cores: Option<u32>,
-}
-
-impl NetworkOptions {
-    /// Returns the network that the options describe.
-    pub fn profile(&self) -> Profile {
-        let named = match self.network {
-            NamedProfile::Lan => Profile::LAN,
-            NamedProfile::Vm => Profile::VM,
-            NamedProfile::Pauses => Profile::LAN.with_pauses(),
-            NamedProfile::Regions => Profile::REGIONS,
-            NamedProfile::Lossy => Profile::LOSSY,
-        };
-        // The length of stalls would mean nothing on hosts that never stall.
-        let implied = self.stall_max.map(|_| Profile::VM.stall_interval_s);
-        Profile {
-            latency_us: self.latency.unwrap_or(named.latency_us),
-            loss_permille: self.loss.unwrap_or(named.loss_permille),
-            stall_interval_s: self
-                .stall_every
-                .or(implied)
-                .unwrap_or(named.stall_interval_s),
-            stall_max_ms: self.stall_max.unwrap_or(named.stall_max_ms),
-            processor: ProcessorCost {
-                datagram_us: self.datagram_cost,
-                shared_cores: self.shared_cores.unwrap_or(0),
-            },
-            ..named
-        }
-    }
-}
-
-/// Parses a decimal number from 0 to `max`, and returns it multiplied by `factor` and rounded up.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "the range is checked"
-)]
-fn scaled(text: &str, factor: u32, max: u32) -> Result<u32, String> {
-    let number = text
-        .parse()
-        .ok()
-        .filter(|it| (0.0..=f64::from(max)).contains(it));
-    let number: f64 = number.ok_or_else(|| format!("must be a number from 0 to {max}"))?;
-    // The subtraction keeps an inexact product such as 1.1 × 1000 from being rounded up.
-    Ok((number * f64::from(factor) - 1e-6).ceil() as u32)
-}
-
-/// Parses the hours for which an idle cluster is observed.
-pub fn parse_hours(text: &str) -> Result<f64, String> {
-    let hours = text.parse().ok().filter(|it| *it > 0.0 && *it <= 10_000.0);
-    hours.ok_or_else(|| "must be a number above 0 and up to 10000".into())
-}
 
 /// Returns the trials for one point of the trade-off between detection time and false exclusions. Together they observe an idle cluster for
 /// at least `hours`. Each ends by cutting a node off, so the detection time is that of a failure detector that has adapted to the network.
@@ -235,12 +140,6 @@ impl Summary {
         (hours > 0.0).then(|| f64::from(self.idle_exclusions()) / hours)
     }
 
-    /// Returns the 95 % confidence interval of [`Summary::exclusions_per_hour`].
-    fn exclusion_interval(&self) -> Option<[f64; 2]> {
-        let hours = self.idle_hours();
-        (hours > 0.0).then(|| count_interval(self.idle_exclusions()).map(|count| count / hours))
-    }
-
     /// Returns the bytes that each of `nodes` idle nodes sends per second; `None` if no cluster formed.
     pub fn idle_bytes(&self, nodes: u32) -> Option<f64> {
         let bytes = float(self.0.iter().map(|it| it.idle.bytes).sum());
@@ -248,55 +147,15 @@ impl Summary {
         (seconds > 0.0).then(|| bytes / seconds / f64::from(nodes))
     }
 
-    /// Returns the cells of a trade-off's table, under [`TRADE_OFF_HEAD`].
-    pub fn trade_off_cells(&self, nodes: u32) -> [String; 7] {
-        let (times, none) = (self.times(), || "-".to_owned());
-        [
-            table::seconds(times.median()),
-            times
-                .median_interval()
-                .map_or_else(none, |it| it.map(table::seconds).join(" to ")),
-            self.runs().to_string(),
-            self.exclusions_per_hour()
-                .map_or_else(none, table::format_rate),
-            self.exclusion_interval()
-                .map_or_else(none, |it| it.map(table::format_rate).join(" to ")),
-            self.idle_exclusions().to_string(),
-            self.idle_bytes(nodes)
-                .map_or_else(none, table::format_count),
-        ]
-    }
-
-    /// Returns the point of a trade-off's chart: the detection time over the rate of false exclusions, each with its confidence interval.
-    pub fn trade_off_point(&self) -> Option<Point> {
-        let point = self.times().point(self.exclusions_per_hour()?);
-        let [min, max] = self
-            .times()
-            .median_interval()
-            .unwrap_or([point.min, point.max]);
-        Some(Point {
-            x_range: self.exclusion_interval(),
-            min,
-            max,
-            ..point
+    /// Returns the dot of a trade-off's chart; `None` if no cluster formed.
+    pub fn setting(&self, is_default: bool) -> Option<Setting> {
+        Some(Setting {
+            seconds: self.times().median(),
+            exclusions: self.exclusions_per_hour()?,
+            is_default,
         })
     }
 }
-
-/// The headings of [`Summary::trade_off_cells`].
-pub const TRADE_OFF_HEAD: [&str; 7] = [
-    "cut",
-    "95 % interval",
-    "runs",
-    "excl./h",
-    "95 % interval",
-    "count",
-    "B/node/s",
-];
-
-/// Explains the columns of [`TRADE_OFF_HEAD`].
-pub const TRADE_OFF_LEGEND: &str = "`cut` is the median time to agree on a cut-off node, and `count` the number of healthy nodes that \
-    were excluded. The interval of their rate assumes independent exclusions, so it is too narrow where a cluster falls apart.";
 
 /// Returns an axis of seconds on a logarithmic scale.
 pub fn time_axis() -> Measure {
@@ -305,31 +164,5 @@ pub fn time_axis() -> Measure {
         spacing: Spacing::Logarithmic,
         label: |value| table::axis_label(value, "s"),
         ticks: None,
-    }
-}
-
-/// Returns the chart of detection time over the rate of mistakes, after Chen, Toueg and Aguilera, "On the Quality of Service of Failure
-/// Detectors" (2002). Each panel has a heading, and the points of each line.
-pub fn trade_off_chart(
-    subtitle: String,
-    lines: Vec<String>,
-    panels: Vec<(String, Vec<Vec<Point>>)>,
-) -> Chart {
-    let panel = |(heading, points)| Panel {
-        heading,
-        y: time_axis(),
-        points,
-    };
-    Chart {
-        title: "Time to agree on a lost node, over false exclusions".into(),
-        subtitle,
-        lines,
-        rows: vec![panels.into_iter().map(panel).collect()],
-        x: Measure {
-            name: "healthy nodes excluded per hour".into(),
-            spacing: Spacing::Counts,
-            label: |value| table::axis_label(value, ""),
-            ticks: None,
-        },
     }
 }

@@ -8,8 +8,8 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::time::Duration;
 
-use ringwright_conf::lint::{ClusterConfigs, lint};
-use ringwright_conf::term::{Failure, unusable};
+use ringwright_conf::lint::{ClusterConfigs, Finding, lint};
+use ringwright_conf::term::{Failure, UNUSABLE, counted, finding, unusable};
 use ringwright_conf::{Config, Severity, Transport, network};
 use ringwright_step::convergence::{Scenario, TotemCluster, TotemError, default_conf};
 use ringwright_step::{Implementation, Machine};
@@ -19,11 +19,17 @@ use serde::Serialize;
 use super::release::{Release, VersionHints};
 use super::table::seconds;
 
-/// The default of `token_coefficient`, in ms.
-const COEFFICIENT_DEFAULT: u32 = 650;
+/// The lowest `token` that is recommended, in ms. It was corosync's default until 3.0. Below it,
+/// lost packets matter more than stalls.
+pub const TOKEN_MIN: u32 = 1000;
 /// The most `token` and `consensus` together that Proxmox's guide accepts, because the watchdog of
 /// Proxmox HA fires after 60 s.
 pub const PROXMOX_TIMEOUTS_MAX: Duration = Duration::from_secs(45);
+
+const NO_NODELIST: &str = "a simulation needs to know the nodes.\ncorosync 2 runs without a \
+    `nodelist`; add one to a copy of the file, with each `ring0_addr`.";
+/// The most errors of a file that are shown.
+const ERRORS_MAX: usize = 6;
 
 /// Keys of the section `totem`, with their values in ms.
 pub type Timers = Vec<(&'static str, u128)>;
@@ -38,6 +44,16 @@ pub enum Program {
     Patient,
     /// The model of corosync.
     Corosync,
+}
+
+impl Program {
+    /// Returns the name in charts.
+    pub fn label(self) -> String {
+        match self {
+            Self::Corosync => "corosync (model)".into(),
+            ours => format!("ringwright, {ours}"),
+        }
+    }
 }
 
 impl fmt::Display for Program {
@@ -117,18 +133,26 @@ impl ConfFile {
             .filter_map(|it| file.add(it, None).err())
             .collect();
         if file.variants.is_empty() {
-            // The first error in the file says more than that no daemon starts.
-            let cause = parsed.diagnostics.iter().find(|it| it.is_error());
-            return Err(match cause {
-                Some(cause) => Failure::with_status(ringwright_conf::term::UNUSABLE, cause),
-                None => unusable(&shown, &errors[0]),
-            });
+            // corosync 2 can find its nodes by multicast, so this isn't the file's fault.
+            if file.config.nodes.is_empty()
+                && file.config.cmap.get("totem.version").is_some()
+                && !parsed
+                    .diagnostics
+                    .iter()
+                    .any(|it| it.is_error() && it.code != "no-nodelist")
+            {
+                return Err(unusable(&shown, NO_NODELIST));
+            }
+            // The errors in the file say more than that no daemon starts.
+            return Err(file
+                .check_messages()
+                .unwrap_or_else(|| unusable(&shown, &errors[0])));
         }
         if file.nodes() < 2 {
-            return Err(unusable(
-                &shown,
-                "the nodelist has one node, and this benchmark needs at least two",
-            ));
+            let why = "the nodelist has one node, and this benchmark needs at least two";
+            return Err(file
+                .check_messages()
+                .unwrap_or_else(|| unusable(&shown, why)));
         }
         file.refusals.extend(
             errors
@@ -188,13 +212,33 @@ impl ConfFile {
         let text = timers.iter().fold(self.text.clone(), |text, (key, ms)| {
             TotemCluster::with_key(&text, key, ms)
         });
+        self.cluster_of(program, &text)
+    }
+
+    /// Returns the cluster with one program, and with other values of keys in any section, such as
+    /// `quorum.device.timeout`. As in corosync, a later line overrides an earlier line.
+    pub(crate) fn cluster_with(
+        &self,
+        program: Program,
+        keys: &[(String, u128)],
+    ) -> Result<TotemCluster, TotemError> {
+        let mut text = self.text.clone();
+        for (path, value) in keys {
+            let (sections, key) = path.rsplit_once('.').expect("a key has a section");
+            let wrap = |inner: String, name| format!("\n{name} {{\n{inner}\n}}\n");
+            text += &sections.rsplit('.').fold(format!("{key}: {value}"), wrap);
+        }
+        self.cluster_of(program, &text)
+    }
+
+    fn cluster_of(&self, program: Program, text: &str) -> Result<TotemCluster, TotemError> {
         match program {
-            Program::Fast => TotemCluster::new(&text, Implementation::Ringwright),
+            Program::Fast => TotemCluster::new(text, Implementation::Ringwright),
             Program::Patient => TotemCluster::new(
-                &TotemCluster::with_key(&text, "failure_detection", "patient"),
+                &TotemCluster::with_key(text, "failure_detection", "patient"),
                 Implementation::Ringwright,
             ),
-            Program::Corosync => self.corosync.cluster(&text, &self.config),
+            Program::Corosync => self.corosync.cluster(text, &self.config),
         }
     }
 
@@ -208,18 +252,13 @@ impl ConfFile {
     pub fn coefficient(&self) -> u32 {
         let model = self.corosync.model();
         let keys = model.timing_keys(&self.config.totem.timing_keys);
-        keys.token_coefficient.unwrap_or(COEFFICIENT_DEFAULT)
+        keys.token_coefficient
+            .unwrap_or(self.corosync.coefficient_default())
     }
 
     /// Returns the token timeout of the file, which includes `token_coefficient`.
     pub fn token_timeout(&self) -> Duration {
-        self.as_written()
-            .last()
-            .expect("a file has a variant")
-            .totem
-            .settings()
-            .timing
-            .token()
+        self.reference().totem.settings().timing.token()
     }
 
     /// Returns the keys to set for another `token` and `token_coefficient`. An explicit `consensus`
@@ -265,18 +304,45 @@ impl ConfFile {
         ))
     }
 
-    /// Returns the sentences that belong to every answer: the warnings of `ringwright check`, and
-    /// the keys that the simulation ignores.
-    pub fn notes(&self) -> Vec<String> {
+    /// Returns the errors and warnings of `ringwright check`, the errors first.
+    pub(crate) fn findings(&self) -> Vec<Finding> {
         let Some(name) = &self.name else {
             return Vec::new();
         };
         let cluster = ClusterConfigs::new([ringwright_conf::parse(name, self.text.as_str())]);
         let mut findings = lint(&cluster.for_version(self.corosync.version));
+        findings.retain(|found| found.rule.severity != Severity::Info);
+        findings
+    }
+
+    /// Returns the errors as `ringwright check` prints them; `None` if the file has none.
+    pub(crate) fn check_messages(&self) -> Option<Failure> {
+        let (name, mut errors) = (self.name.as_deref()?, self.findings());
+        errors.retain(|found| found.rule.severity == Severity::Error);
+        let messages = errors.iter().take(ERRORS_MAX).map(|found| {
+            let span = found.place().span;
+            finding(&format!("{name}:{}:{}", span.line, span.column), found, 100)
+        });
+        let messages = messages.collect::<Vec<_>>().join("\n");
+        let head = format!("{name} has {}", counted(errors.len(), "error"));
+        (!errors.is_empty()).then(|| Failure::with_status(UNUSABLE, format!("{head}\n{messages}")))
+    }
+
+    /// Returns the sentences that belong to every answer: the warnings of `ringwright check`, and
+    /// the keys that the simulation ignores. Warnings beyond `length_max` characters are counted.
+    pub fn notes(&self, length_max: usize) -> Vec<String> {
         // A rule may find the same fault at each node, so only its first finding is shown.
-        let mut rules = BTreeSet::new();
-        findings.retain(|it| it.rule.severity != Severity::Info && rules.insert(it.rule.name));
-        let warnings: Vec<_> = findings.into_iter().map(|found| found.message).collect();
+        let (mut findings, mut rules) = (self.findings(), BTreeSet::new());
+        // Each unknown key may be a typo that changes the answer.
+        let is_typo = |found: &Finding| found.rule.name == "unknown-key";
+        findings.retain(|found| is_typo(found) || rules.insert(found.rule.name));
+        findings.sort_by_key(|found| (found.rule.severity, !is_typo(found)));
+        let mut warnings: Vec<_> = findings.into_iter().map(|found| found.message).collect();
+        let fits = |count: &usize| *count == 1 || warnings[..*count].concat().len() <= length_max;
+        let shown = (1..=warnings.len()).take_while(fits).count();
+        if let more @ 1.. = warnings.split_off(shown).len() {
+            warnings.push(format!("and {more} more"));
+        }
         let ignored = self.config.unsimulated_keys();
         let notes = [
             (!warnings.is_empty())
@@ -331,6 +397,12 @@ impl ConfFile {
     /// Returns the variants with the file's own `token`.
     pub fn as_written(&self) -> impl Iterator<Item = &Variant> {
         self.variants.iter().filter(|it| it.token.is_none())
+    }
+
+    /// Returns the variant whose timers the answers quote: corosync with the file's own `token`, or
+    /// ringwright if corosync refuses the file. corosync's version may have other defaults.
+    pub(crate) fn reference(&self) -> &Variant {
+        self.as_written().last().expect("a file has a variant")
     }
 
     /// Returns the number of nodes.

@@ -53,7 +53,7 @@ impl Release {
         let logged = hints.logged.map(|it| release(it, "as the logs say"));
         let fitting = usual
             .filter(is_possible)
-            .map(|version| release(version, "whose defaults fit the logs' threshold"));
+            .map(|version| release(version, "whose default `token` fits the logs"));
         let fits = |release: &Self| {
             hints.token_timeout.is_some_and(|logged| {
                 let cluster = release.cluster(text, config);
@@ -83,6 +83,12 @@ impl Release {
     /// Returns the default of `token` in ms.
     pub(super) fn token_default(self) -> u32 {
         u32::try_from(self.version.token_default_ms(0)).expect("a few seconds")
+    }
+
+    /// Returns the default of `token_coefficient` in ms, which is what a third node adds.
+    pub(super) fn coefficient_default(self) -> u32 {
+        let of_three = u32::try_from(self.version.token_default_ms(3)).expect("a few seconds");
+        of_three - self.token_default()
     }
 
     /// Returns the cluster of this version, for a file with this `text` and the settings `config`.

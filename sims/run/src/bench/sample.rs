@@ -2,23 +2,11 @@
 //!
 //! The benchmarks use them for the cells of their tables and the points of their charts.
 
-use statrs::distribution::{Binomial, ContinuousCDF, DiscreteCDF, Gamma};
-
 use super::chart::Point;
-
-/// The probability that a 95 % confidence interval leaves out at each end.
-const TAIL: f64 = 0.025;
-
-/// Returns the exact 95 % confidence interval for the expected number of independent events, of which `count` were seen (Garwood, 1936).
-pub fn count_interval(count: u32) -> [f64; 2] {
-    // The lower limit for no events is 0, for which there is no distribution.
-    [(count, TAIL), (count + 1, 1.0 - TAIL)]
-        .map(|(shape, level)| Gamma::new(shape.into(), 1.0).map_or(0.0, |it| it.inverse_cdf(level)))
-}
 
 /// Measurements of one quantity, in ascending order. There is at least one.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Sample(Vec<f64>);
+pub struct Sample(pub(super) Vec<f64>);
 
 impl Sample {
     /// Returns `None` if there are no values.
@@ -42,15 +30,6 @@ impl Sample {
         self.0[(self.0.len() * percent).div_ceil(100).max(1) - 1]
     }
 
-    /// Returns a 95 % confidence interval of the median, which holds for any distribution; `None` for fewer than six values.
-    pub fn median_interval(&self) -> Option<[f64; 2]> {
-        let below = Binomial::new(0.5, self.0.len() as u64).ok()?;
-        let rank = (0..self.0.len())
-            .take_while(|rank| below.cdf(*rank as u64) <= TAIL)
-            .last()?;
-        Some([self.0[rank], self.0[self.0.len() - 1 - rank]])
-    }
-
     pub fn mean(&self) -> f64 {
         self.0.iter().sum::<f64>() / float(self.0.len() as u64)
     }
@@ -67,7 +46,6 @@ impl Sample {
     pub fn point(&self, x: f64) -> Point {
         Point {
             x,
-            x_range: None,
             median: self.median(),
             min: self.min(),
             max: self.max(),
@@ -91,25 +69,6 @@ mod tests {
         assert_eq!(of(&[3.0, 1.0, 2.0]), Some(2.0));
         assert_eq!(of(&[4.0, 1.0, 2.0, 3.0]), Some(2.5));
         assert_eq!(of(&[]), None);
-    }
-
-    #[test]
-    fn intervals_match_the_published_tables() {
-        let shown = [0, 1, 10, 1000].map(|count| format!("{:.2?}", count_interval(count)));
-        assert_eq!(
-            shown,
-            [
-                "[0.00, 3.69]",
-                "[0.03, 5.57]",
-                "[4.80, 18.39]",
-                "[938.97, 1063.95]"
-            ]
-        );
-        let of = |count: u32| Sample::new((1..=count).map(f64::from))?.median_interval();
-        assert_eq!(
-            [5, 6, 20].map(of),
-            [None, Some([1.0, 6.0]), Some([6.0, 15.0])]
-        );
     }
 
     #[test]

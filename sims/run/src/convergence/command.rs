@@ -5,11 +5,15 @@ use std::path::PathBuf;
 
 use clap::Args;
 use ringwright_conf::CorosyncVersion;
-use ringwright_conf::term::Outcome;
+use ringwright_conf::term::{Failure, Outcome};
 use ringwright_step::convergence::Scenario;
 
-use super::Options;
-use crate::bench::convergence::{NetworkOptions, parse_hours};
+use super::results::{Options, Results};
+use super::show;
+use crate::bench::file::ConfFile;
+use crate::bench::network::{NetworkOptions, parse_hours};
+use crate::bench::release::VersionHints;
+use crate::pages::html;
 
 /// Simulate how long your cluster is without a ring and without quorum after each fault
 ///
@@ -106,19 +110,34 @@ impl Convergence {
         let mut tokens: Vec<_> = self.token.into_iter().filter_map(|it| it.0).collect();
         tokens.sort_unstable();
         tokens.dedup();
-        super::run(&Options {
-            conf: self.conf,
-            corosync: self.corosync,
-            details: self.details,
-            nodes: self.nodes,
+        html::try_open(self.json.iter().chain(&self.svg))?;
+        if self.svg.is_some() && tokens.is_empty() {
+            return Err(Failure::new(
+                "--svg draws the comparison of tokens, which `--token none` skips",
+            ));
+        }
+        let hints = VersionHints {
+            option: self.corosync,
+            ..VersionHints::default()
+        };
+        let file = ConfFile::read(self.conf.as_deref(), self.nodes, &tokens, hints)?;
+        let options = Options {
             profile: self.network.profile(),
             scenarios,
             tokens,
             seeds: self.seeds,
             hours: self.hours,
             jobs: self.jobs,
-            json: self.json,
-            svg: self.svg,
-        })
+        };
+        let results = Results::measure(&options, &file);
+        // The files come first, so that a closed pipe doesn't lose them.
+        if let Some(path) = &self.json {
+            html::write(path, &serde_json::to_string_pretty(&results.runs)?)?;
+        }
+        if let Some(path) = &self.svg {
+            html::write(path, &show::chart(&results))?;
+        }
+        show::print(&results, self.details)?;
+        results.status()
     }
 }

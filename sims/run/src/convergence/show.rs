@@ -10,15 +10,31 @@ use ringwright_conf::term::counted;
 use ringwright_step::convergence::{LASTING, Profile, Scenario};
 use ringwright_totem::ring::Cause;
 
-use super::Results;
-use crate::bench::chart::Chart;
-use crate::bench::convergence::{Summary, TRADE_OFF_HEAD, TRADE_OFF_LEGEND, trade_off_chart};
+use super::results::{Results, recovery};
+use crate::bench::chart;
+use crate::bench::convergence::Summary;
 use crate::bench::file::{Program, Variant};
-use crate::bench::sample::Sample;
+use crate::bench::intervals::{TRADE_OFF_HEAD, TRADE_OFF_LEGEND};
 use crate::bench::table::{self, Table};
 use crate::bench::text::{list_item, paragraph};
 
-pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
+impl Results<'_> {
+    /// Returns false if the cluster has no quorum provider, or no quorum even without faults.
+    fn measures_quorum(&self) -> bool {
+        let mut idle = self
+            .file
+            .as_written()
+            .filter_map(|it| self.idle_runs(it, self.options.profile));
+        self.file.config.quorum.provider.is_some() && !idle.all(|it| it.never_has_quorum())
+    }
+
+    /// Returns the runs that observed an idle cluster on this network, and then cut off a node.
+    fn idle_runs(&self, variant: &Variant, profile: Profile) -> Option<Summary> {
+        self.summary(variant, |it| it.profile == profile && it.idle_seconds > 0)
+    }
+}
+
+pub(super) fn print(results: &Results<'_>, details: bool) -> io::Result<()> {
     let out = &mut anstream::stdout().lock();
     paragraph(
         out,
@@ -34,11 +50,11 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
         .chain(token_sentence(results))
         .chain(warnings(results))
         .chain(file.watchdog_warning(&Vec::new()))
-        .chain(file.notes());
+        .chain(file.notes(usize::MAX));
     for note in notes {
         list_item(out, &note)?;
     }
-    if !results.options.details {
+    if !details {
         return out.flush();
     }
     if let Some((caption, table)) = fault_table(results) {
@@ -56,20 +72,6 @@ pub(super) fn print(results: &Results<'_>) -> io::Result<()> {
     writeln!(out)?;
     paragraph(out, &method(results))?;
     out.flush()
-}
-
-/// Returns the seconds after a fault until the healthy nodes agree and serve.
-fn recovery(results: &Results<'_>, summary: &Summary, scenario: Scenario) -> Sample {
-    use Scenario::{Crashes, Cut, Hang, Kill, LinkFailure, PowerFailure};
-    let (file, agreed) = (results.file, summary.times());
-    let loses_node = matches!(scenario, Kill | Hang | PowerFailure | Cut | Crashes)
-        || scenario == LinkFailure && file.links() < 2;
-    // After the loss of a node, clients also wait for the decision of a quorum device.
-    let has_device = file.config.quorum_options().device.is_some();
-    let served = summary.outages(|outage| outage.until_synchronised);
-    served
-        .filter(|_| loses_node && has_device && agreed.median().is_finite())
-        .unwrap_or(agreed)
 }
 
 /// Answers the usual question: how long the loss of a node stops the other nodes. Returns an empty
@@ -262,23 +264,16 @@ fn quorum_clause(results: &Results<'_>, scenario: Scenario) -> Option<String> {
             (_, moved @ 1..) if moved == lost => {
                 format!("one side has quorum, which is the cut-off node in {moved} of {all} runs")
             }
-            _ => match without_quorum(&summary, scenario, |runs, all| {
-                format!("unlimited in {runs} of {all} runs")
-            })
-            .as_str()
-            {
-                "0" => "quorum is kept".into(),
-                time => format!("the time without quorum is {time}"),
-            },
+            _ => {
+                let lost = |runs, all| format!("an unlimited time in {runs} of {all} runs");
+                match without_quorum(&summary, scenario, lost).as_str() {
+                    "0" => "quorum is kept".into(),
+                    time => format!("no quorum for {time}"),
+                }
+            }
         })
     };
-    let text = with_others(results, say).filter(|_| results.measures_quorum())?;
-    // The brackets needn't repeat the words before them.
-    Some(if text.starts_with("the time") {
-        text.replace(": the time without quorum is ", ": ")
-    } else {
-        text
-    })
+    with_others(results, say).filter(|_| results.measures_quorum())
 }
 
 /// Says what becomes of quorum, with one sentence for all faults that end alike.
@@ -321,24 +316,25 @@ fn cut_off_sentence(results: &Results<'_>) -> Option<String> {
 /// Says what other values of `token` would cost with corosync, or else with ringwright.
 fn token_sentence(results: &Results<'_>) -> Option<String> {
     let (file, profile) = (results.file, results.options.trade_off_profile());
-    let program = file.as_written().last()?.program;
+    let program = file.reference().program;
     let variants = file.variants.iter().filter(|it| it.program == program);
     let figures = variants.filter_map(|variant| {
         let (token, runs) = (variant.token?, results.idle_runs(variant, profile)?);
         let cut = table::seconds(runs.times().median());
         let rate = table::format_rate(runs.exclusions_per_hour()?);
-        Some(format!("{token}: {cut}, {rate}"))
+        Some((token.to_string(), (cut, rate)))
     });
-    let figures = figures.collect::<Vec<_>>().join("; ");
-    let stalls = if profile == results.options.profile {
-        ""
+    let (tokens, (cuts, rates)): (Vec<_>, (Vec<_>, Vec<_>)) = figures.collect();
+    let hosts = if profile == results.options.profile {
+        "these hosts"
     } else {
-        " on hosts that stall"
+        "hosts that stall"
     };
-    (!figures.is_empty()).then(|| {
+    (!tokens.is_empty()).then(|| {
+        let [tokens, cuts, rates] = [tokens, cuts, rates].map(|words| words.join(" / "));
         format!(
-            "Time for a cut, and false exclusions an hour{stalls}, with another `token` \
-             ({program}): {figures}. A new `token` needs a restart."
+            "With `token` {tokens}, {program} notices a cut after {cuts}, and on {hosts} excludes \
+             {rates} healthy nodes an hour. A new `token` needs a restart."
         )
     })
 }
@@ -481,13 +477,7 @@ fn trade_off_table(results: &Results<'_>) -> Table {
 /// Says what was simulated, and what was not.
 fn method(results: &Results<'_>) -> String {
     let config = &results.file.config;
-    // corosync comes last, and its version may have other defaults than ringwright.
-    let last = results
-        .file
-        .as_written()
-        .last()
-        .expect("a file has a variant");
-    let timing = &last.totem.settings().timing;
+    let timing = &results.file.reference().totem.settings().timing;
     let [token, consensus] =
         [timing.token(), timing.consensus()].map(|it| table::seconds(it.as_secs_f64()));
     let code = if results.file.variants[0].program == Program::Corosync {
@@ -510,35 +500,22 @@ fn method(results: &Results<'_>) -> String {
     )
 }
 
-/// Returns the chart of the trade-off, with a line for each program.
-pub(super) fn chart(results: &Results<'_>) -> Chart {
-    let profile = results.options.trade_off_profile();
-    let line = |first: &Variant| {
-        let mut variants: Vec<_> = results
-            .file
+/// Returns the chart of the trade-off as SVG, with a row for each program.
+pub(super) fn chart(results: &Results<'_>) -> String {
+    let (file, profile) = (results.file, results.options.trade_off_profile());
+    let row = |first: &Variant| {
+        let variants = file
             .variants
             .iter()
-            .filter(|it| it.program == first.program)
-            .collect();
-        variants.sort_by_key(|it| it.totem.settings().timing.token());
-        let points = variants
-            .into_iter()
-            .filter_map(|it| results.idle_runs(it, profile)?.trade_off_point());
-        points.collect()
+            .filter(|it| it.program == first.program);
+        let settings = variants.filter_map(|variant| {
+            results
+                .idle_runs(variant, profile)?
+                .setting(variant.token.is_none())
+        });
+        (first.program.label(), settings.collect())
     };
-    let name = |variant: &Variant| match variant.program {
-        Program::Corosync => "model of corosync".into(),
-        ours => format!("ringwright, {ours}"),
-    };
-    let file = results.file;
-    trade_off_chart(
-        format!(
-            "Simulated, with {profile}. Each point is a value of `token`; bars are 95 % confidence intervals."
-        ),
-        file.as_written().map(name).collect(),
-        vec![(
-            format!("{} nodes", file.nodes()),
-            file.as_written().map(line).collect(),
-        )],
-    )
+    let conditions = format!("{} simulated nodes, with {profile}.", file.nodes());
+    let rows: Vec<_> = file.as_written().map(row).collect();
+    chart::trade_off(&conditions, "now", &rows)
 }

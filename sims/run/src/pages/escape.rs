@@ -4,23 +4,7 @@
 
 use serde::Serialize;
 
-/// Escapes text, also for attribute values in double quotes.
-pub fn text(text: &str) -> String {
-    let mut safe = String::with_capacity(text.len());
-    for c in text.chars() {
-        match c {
-            '&' => safe.push_str("&amp;"),
-            '<' => safe.push_str("&lt;"),
-            '>' => safe.push_str("&gt;"),
-            '"' => safe.push_str("&quot;"),
-            '\'' => safe.push_str("&#39;"),
-            // Not allowed in XML, even as character references.
-            c if c.is_control() && !matches!(c, '\n' | '\t') => safe.push('\u{fffd}'),
-            c => safe.push(c),
-        }
-    }
-    safe
-}
+pub use ringwright_picture::escape as text;
 
 /// Returns JSON for a `script` element. Strings in it can't create `</script>` or `<!--`.
 ///

@@ -1,4 +1,5 @@
-//! Simulations and journals both yield a timeline. The module `story` describes it in words, `figure` draws it, and `html` puts both on a
+//! Simulations and journals both yield a timeline. The module `story` describes it in words, `film`
+//! shows the cluster at each moment, `figure` draws a lane for each node, and `html` puts them on a
 //! page.
 #![expect(
     clippy::missing_panics_doc,
@@ -7,5 +8,8 @@
 
 pub mod escape;
 pub mod figure;
+mod film;
 pub mod html;
 pub mod story;
+
+pub use film::film;

@@ -123,7 +123,6 @@ pub(super) fn picture(options: &Options, rings: &[Ring], runs: &[Run]) -> Chart 
                 let size = float(size as u64);
                 let scale = if bytes { size / unit } else { 1.0 / unit };
                 Some(Point {
-                    x_range: None,
                     x: size,
                     median: rates.median() * scale,
                     min: rates.min() * scale,

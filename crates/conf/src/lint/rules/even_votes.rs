@@ -34,6 +34,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
                 _ => None,
             });
         let decided = decided || names.into_iter().any(|name| name.ends_with("device"));
+        // With so few `expected_votes`, both halves go on, which `expected-votes-low` reports.
+        let decided = decided || config.allows_two_quorate_parts();
         if config.uses_votequorum() && votes > 0 && votes % 2 == 0 && !decided {
             let half = votes / 2;
             found

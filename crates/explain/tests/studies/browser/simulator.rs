@@ -20,7 +20,31 @@ fn columns(browser: &Browser) -> Vec<String> {
 
 fn click(browser: &Browser, label: &str) -> Vec<String> {
     browser.click(&format!("[aria-label='{label}']"));
-    columns(browser)
+    let columns = columns(browser);
+    // The run is now playing. The next click should come at its end.
+    move_slider(browser, "slider.max");
+    columns
+}
+
+fn move_slider(browser: &Browser, milliseconds: &str) {
+    browser.eval(&format!(
+        "const slider = pictures.querySelector('input');
+         slider.value = {milliseconds};
+         slider.dispatchEvent(new Event('input'))"
+    ));
+}
+
+/// Returns what each picture and its caption say.
+fn pictures(browser: &Browser) -> Vec<String> {
+    let script = "return [...pictures.querySelectorAll('figure')]
+        .map((figure) => figure.querySelector('svg').ariaLabel + ' ' + figure.querySelector('figcaption').innerText)";
+    serde_json::from_value(browser.eval(script)).expect("texts")
+}
+
+fn choose(browser: &Browser, action: &str) {
+    browser.eval(&format!(
+        "action.value = '{action}'; action.dispatchEvent(new Event('change'))"
+    ));
 }
 
 fn paste(browser: &Browser, conf: &str) -> Vec<String> {
@@ -54,6 +78,32 @@ fn assert_replays(columns: &[String], directory: &Path) {
     }
 }
 
+/// Checks the opening pictures, and those after a cut in the healthy cluster.
+fn cut_off_master1(browser: &Browser) {
+    let shown = pictures(browser);
+    assert!(
+        shown[0].contains("Nobody has quorum") && shown[1].contains("master1 has the floating IP"),
+        "{shown:?}"
+    );
+    let bottom = "return pictures.getBoundingClientRect().bottom < 800";
+    assert_eq!(browser.eval(bottom), true, "the pictures need scrolling");
+    click(browser, "Remove 0s twin 1 on");
+    click(browser, "Cut off master1");
+    let cut = pictures(browser);
+    assert!(
+        cut[0].contains("both have the floating IP")
+            && cut[1].contains("master2 has the floating IP"),
+        "{cut:?}"
+    );
+    assert!(
+        cut.iter().all(|text| text.contains("s to a new ring")),
+        "{cut:?}"
+    );
+    browser.screenshot("simulator.png");
+    move_slider(browser, "10000");
+    assert!(pictures(browser)[0].contains("All machines have quorum"));
+}
+
 #[test]
 #[ignore = "needs Chromium, and Rust's target for WebAssembly"]
 fn a_visitor_splits_clusters_and_native_runs_are_the_same() {
@@ -70,20 +120,20 @@ fn a_visitor_splits_clusters_and_native_runs_are_the_same() {
         "{opening:?}"
     );
     assert_replays(&opening, directory);
-    click(&browser, "Remove 0s twin 1 on");
-    let cut = click(&browser, "Cut off master1");
-    assert!(
-        cut[0].contains("address at once") && !cut[1].contains("address at once"),
-        "{cut:?}"
-    );
-    browser.screenshot("simulator.png");
+    cut_off_master1(&browser);
 
     let conf = default_conf(5, [10, 0, 0, 1].into()).replace("name: n5", "name: <i>n5");
     let conf = TotemCluster::with_key(&conf, "key", "secret".repeat(30));
     std::fs::write(directory.join("corosync.conf"), &conf).unwrap();
     paste(&browser, &conf);
-    for label in ["Kill n2", "Start n2", "Pause n3", "Resume n3"] {
-        click(&browser, label);
+    for (action, labels) in [
+        ("kill", ["Kill n2", "Start n2"]),
+        ("pause", ["Pause n3", "Resume n3"]),
+    ] {
+        choose(&browser, action);
+        for label in labels {
+            click(&browser, label);
+        }
     }
     let own = click(&browser, "cut the link between n1 and n2");
     assert!(
@@ -107,7 +157,9 @@ fn a_visitor_splits_clusters_and_native_runs_are_the_same() {
         true
     );
 
-    assert!(paste(&browser, "totem {\n version: 2\n")[0].contains("no node with an address"));
+    paste(&browser, "totem {\n version: 2\n");
+    let error = browser.text("return pictures.innerText");
+    assert!(error.contains("no node with an address"), "{error}");
     let findings = browser.text("return findings.innerText");
     assert!(
         findings.contains("corosync.conf:1:") && findings.contains("error:"),

@@ -9,8 +9,6 @@ pub enum Spacing {
     Linear,
     /// Logarithmic.
     Logarithmic,
-    /// Linear from 0 to 1, and nearly logarithmic beyond: for rates that can be zero or very large.
-    Counts,
 }
 
 /// An axis shared by all panels of a measure.
@@ -44,8 +42,6 @@ impl Axis {
         let (from, to) = match spacing {
             _ if values.is_empty() => (0.1, 1.0),
             Spacing::Linear => (0.0, if max > 0.0 { max * 1.08 } else { 1.0 }),
-            // The margin keeps the marks at zero off the frame.
-            Spacing::Counts => (-0.15, max.max(1.0) * 1.25),
             Spacing::Logarithmic => (min / 1.25, max * 1.25),
         };
         Self { spacing, from, to }
@@ -55,9 +51,6 @@ impl Axis {
     pub(super) fn relative_position(&self, value: f64) -> f64 {
         match self.spacing {
             Spacing::Linear => (value - self.from) / (self.to - self.from),
-            Spacing::Counts => {
-                (value.asinh() - self.from.asinh()) / (self.to.asinh() - self.from.asinh())
-            }
             Spacing::Logarithmic => (value / self.from).ln() / (self.to / self.from).ln(),
         }
     }
@@ -71,16 +64,6 @@ impl Axis {
         match self.spacing {
             Spacing::Linear => self.linear_ticks(length, apart),
             Spacing::Logarithmic => self.logarithmic_ticks(length, apart),
-            Spacing::Counts => {
-                let values = [0.0, 1.0, 3.0, 10.0, 30.0, 100.0, 300.0, 1e3, 3e3, 1e4];
-                let values = values.into_iter().filter(|value| self.holds(*value));
-                values
-                    .map(|value| Tick {
-                        value,
-                        labelled: true,
-                    })
-                    .collect()
-            }
         }
     }
 

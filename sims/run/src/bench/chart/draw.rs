@@ -24,7 +24,7 @@ const ABOVE: f64 = 26.0;
 /// The space below a plot for the x axis, in px.
 const BELOW: f64 = 42.0;
 /// Margin around the picture in px.
-const MARGIN: f64 = 18.0;
+pub(super) const MARGIN: f64 = 18.0;
 /// Minimum width of the picture in px, so that title, subtitle and legend fit.
 const WIDTH_MIN: f64 = 680.0;
 /// The estimated width of a character of normal text, in px.
@@ -38,16 +38,39 @@ const APART: f64 = 18.0;
 /// Half the size of a mark in px.
 const MARK: f64 = 4.0;
 
-/// Line colours on white and on black: those of Okabe and Ito, which colour-blind readers can distinguish. The marks differ as
-/// well.
-const COLOURS: [(&str, &str); 6] = [
-    ("#0b5cad", "#7fbfff"),
-    ("#c24e00", "#ff9a4d"),
-    ("#00805c", "#45cfa5"),
-    ("#9b4f96", "#d38fce"),
-    ("#8a6d00", "#e3c14a"),
-    ("#5a6470", "#a3acb8"),
+/// Line colours on white and on black. They follow the palette of Okabe and Ito, which
+/// colour-blind readers can distinguish. The marks differ as well. A colour that has a word belongs
+/// to the lines whose names contain the word, so a protocol has one colour in every chart.
+const COLOURS: [(&str, &str, &str); 10] = [
+    ("ringwright", "#0b5cad", "#7fbfff"),
+    ("corosync", "#c24e00", "#ff9a4d"),
+    ("foca", "#00805c", "#45cfa5"),
+    ("chitchat", "#9b4f96", "#d38fce"),
+    ("etcd", "#8a6d00", "#e3c14a"),
+    ("patient", "#1f93d1", "#5fe0f0"),
+    ("", "#5a6470", "#a3acb8"),
+    ("", "#c2185b", "#ff8fb8"),
+    ("", "#5b8c00", "#b5e05a"),
+    ("", "#6a4fd0", "#b9a8ff"),
 ];
+
+/// Returns the index into [`COLOURS`] of each line. A second line of one protocol gets a colour
+/// that belongs to no protocol.
+pub(super) fn colours<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<usize> {
+    let mut free = (0..COLOURS.len())
+        .filter(|at| COLOURS[*at].0.is_empty())
+        .cycle();
+    let mut chosen = Vec::new();
+    for name in names {
+        // The last match wins, because "ringwright, patient" has two of the words.
+        let own = COLOURS
+            .iter()
+            .rposition(|(word, ..)| !word.is_empty() && name.contains(word));
+        let own = own.filter(|own| !chosen.contains(own));
+        chosen.extend(own.or_else(|| free.next()));
+    }
+    chosen
+}
 
 pub(super) fn svg(chart: &Chart) -> String {
     let rows = rows(chart);
@@ -56,16 +79,7 @@ pub(super) fn svg(chart: &Chart) -> String {
     let width = (2.0 * MARGIN + cell_width * count(columns)).max(WIDTH_MIN);
     let (head, head_height) = head(chart, width);
     let height = 2.0 * MARGIN + head_height + cell_height * count(rows.len());
-    let mut svg = String::new();
-    let _ = writeln!(
-        svg,
-        r#"<svg xmlns="http://www.w3.org/2000/svg" class="chart" width="{width:.0}" height="{height:.0}" viewBox="0 0 {width:.0} {height:.0}" role="img">"#
-    );
-    let _ = writeln!(svg, "<title>{}</title>", escape::text(&chart.title));
-    let _ = writeln!(svg, "<desc>{}</desc>", escape::text(&chart.subtitle));
-    let _ = writeln!(svg, "<style>{}</style>", style());
-    let _ = writeln!(svg, r#"<rect class="paper" width="100%" height="100%"/>"#);
-    svg.push_str(&head);
+    let mut svg = head;
     for (row, panels) in rows.iter().enumerate() {
         for (column, panel) in panels.iter().enumerate() {
             let x = MARGIN + LEFT + cell_width * count(column);
@@ -75,8 +89,32 @@ pub(super) fn svg(chart: &Chart) -> String {
             svg.push_str("</g>\n");
         }
     }
-    svg.push_str("</svg>\n");
-    svg
+    document(&chart.title, &chart.subtitle, (width, height), &svg)
+}
+
+/// Returns an SVG file of a size in px, with the style sheet, a background and this `body`.
+pub(super) fn document(
+    title: &str,
+    description: &str,
+    (width, height): (f64, f64),
+    body: &str,
+) -> String {
+    format!(
+        r#"<svg xmlns="http://www.w3.org/2000/svg" class="chart" width="{width:.0}" height="{height:.0}" viewBox="0 0 {width:.0} {height:.0}" role="img">
+<title>{}</title>
+<desc>{}</desc>
+<style>{}</style>
+<rect class="paper" width="100%" height="100%"/>
+{body}</svg>
+"#,
+        escape::text(title),
+        escape::text(description),
+        style()
+    )
+}
+
+fn line_colours(chart: &Chart) -> Vec<usize> {
+    colours(chart.lines.iter().map(String::as_str))
 }
 
 /// Returns the chart's rows; a single column becomes a row, because pictures are wide.
@@ -87,14 +125,14 @@ fn rows(chart: &Chart) -> Vec<Vec<&Panel>> {
     chart.rows.iter().map(|row| row.iter().collect()).collect()
 }
 
-fn count(number: usize) -> f64 {
+pub(super) fn count(number: usize) -> f64 {
     f64::from(u16::try_from(number).unwrap_or(u16::MAX))
 }
 
 /// Returns the style sheet with light colours, and dark ones if the reader prefers them.
 fn style() -> String {
     let lines = |dark: bool| {
-        let rule = |(index, (light, black)): (usize, &(&str, &str))| {
+        let rule = |(index, (_, light, black)): (usize, &(&str, &str, &str))| {
             let colour = if dark { black } else { light };
             format!(
                 ".chart .c{index} {{ stroke: {colour}; }} .chart .mark.c{index}, .chart .name.c{index} {{ fill: {colour}; }}\n"
@@ -103,18 +141,25 @@ fn style() -> String {
         COLOURS.iter().enumerate().map(rule).collect::<String>()
     };
     // The edges of the marks must come after the line colours.
-    let edge = ".chart .mark { stroke: var(--paper); }\n.chart .name { stroke: none; }\n";
+    let edge = ".chart .mark { stroke: var(--paper); }\n.chart .name { stroke: none; font-weight: 700; }\n";
     let light = palette::inline_light_colours(&format!("{STYLE}{}{edge}", lines(false)));
     let dark = palette::fixed_dark(&format!("{STYLE}{}{edge}", lines(true)));
     format!("\n{light}@media (prefers-color-scheme: dark) {{\n{dark}}}\n")
 }
 
-/// Returns the title and subtitle, wrapped to `width`, and their height.
+/// Returns the title, the subtitle and the legend, wrapped to `width`, and their height.
 fn head(chart: &Chart, width: f64) -> (String, f64) {
+    let (mut svg, y) = heading(&chart.title, &chart.subtitle, width);
+    let y = legend(&mut svg, chart, width, y + 26.0);
+    (svg, y + 22.0 - MARGIN)
+}
+
+/// Returns the title and the subtitle, wrapped to `width`, and the baseline of their last line.
+pub(super) fn heading(title: &str, subtitle: &str, width: f64) -> (String, f64) {
     let (mut svg, mut y) = (String::new(), MARGIN - 8.0);
     for (class, text, letter, height) in [
-        ("title", &chart.title, LETTER_TITLE, 20.0),
-        ("subtitle", &chart.subtitle, LETTER, 17.0),
+        ("title", title, LETTER_TITLE, 20.0),
+        ("subtitle", subtitle, LETTER, 17.0),
     ] {
         for line in wrapped(text, letters(width - 2.0 * MARGIN, letter)).split('\n') {
             y += height;
@@ -125,8 +170,7 @@ fn head(chart: &Chart, width: f64) -> (String, f64) {
             );
         }
     }
-    y = legend(&mut svg, chart, width, y + 26.0);
-    (svg, y + 22.0 - MARGIN)
+    (svg, y)
 }
 
 /// Returns the number of letters that fit into a line.
@@ -142,29 +186,28 @@ fn letters(available: f64, letter: f64) -> usize {
 /// Draws the legend from the baseline `y` on, and returns the baseline of its last line.
 fn legend(svg: &mut String, chart: &Chart, width: f64, mut y: f64) -> f64 {
     let mut x = MARGIN;
-    for (index, name) in chart.lines.iter().enumerate() {
+    for (name, class) in chart.lines.iter().zip(line_colours(chart)) {
         let wide = SAMPLE + 7.0 + count(name.chars().count()) * LETTER;
         if x > MARGIN && x + wide > width - MARGIN {
             (x, y) = (MARGIN, y + 18.0);
         }
         let middle = y - 4.0;
-        let class = index % COLOURS.len();
         let _ = writeln!(
             svg,
             r#"<path class="line c{class}" d="M{x:.1} {middle:.1}h{SAMPLE}"/><text x="{:.1}" y="{y:.1}">{}</text>"#,
             x + SAMPLE + 7.0,
             escape::text(name)
         );
-        mark(svg, index, x + SAMPLE / 2.0, middle);
+        mark(svg, class, x + SAMPLE / 2.0, middle);
         x += wide + 22.0;
     }
     y
 }
 
-/// Draws a point's mark; the shapes differ, too.
-fn mark(svg: &mut String, index: usize, x: f64, y: f64) {
-    let class = index % COLOURS.len();
-    let shape = match index % 4 {
+/// Draws a point's mark. The shapes differ too, also between `patient` and corosync, whose lines
+/// often coincide.
+fn mark(svg: &mut String, class: usize, x: f64, y: f64) {
+    let shape = match (class + class / 4 * 2) % 4 {
         0 => {
             let _ = writeln!(
                 svg,
@@ -193,10 +236,7 @@ fn x_axis(chart: &Chart) -> Axis {
     let points = chart
         .panels()
         .flat_map(|panel| panel.points.iter().flatten());
-    Axis::fitting(
-        chart.x.spacing,
-        points.flat_map(|point| point.x_range.unwrap_or([point.x; 2])),
-    )
+    Axis::fitting(chart.x.spacing, points.map(|point| point.x))
 }
 
 /// Draws one panel, with its origin at the top left corner of the plot.
@@ -217,8 +257,7 @@ fn draw(svg: &mut String, chart: &Chart, panel: &Panel) {
     };
     let shown = |value: f64| y.holds(value);
     // Draw the first line last, so that it is on top.
-    for (index, points) in panel.points.iter().enumerate().rev() {
-        let class = index % COLOURS.len();
+    for (points, class) in panel.points.iter().zip(line_colours(chart)).rev() {
         let points: Vec<&Point> = points.iter().filter(|p| shown(p.median)).collect();
         let places = points.iter().map(|point| place(point.x, point.median));
         path(svg, &format!("line c{class}"), places);
@@ -234,14 +273,7 @@ fn draw(svg: &mut String, chart: &Chart, panel: &Panel) {
                 );
             }
             let (at, middle) = place(point.x, point.median);
-            if let Some(range) = point.x_range {
-                let [left, right] = range.map(|end| place(end, point.median).0);
-                let _ = writeln!(
-                    svg,
-                    r#"<path class="spread c{class}" d="M{left:.1} {middle:.1}H{right:.1}"/>"#
-                );
-            }
-            mark(svg, index, at, middle);
+            mark(svg, class, at, middle);
         }
     }
 }
@@ -318,6 +350,18 @@ mod tests {
         let (before, text) = line.rsplit_once("</text>")?.0.rsplit_once('>')?;
         let x = before.rsplit_once(" x=\"")?.1.split('"').next()?;
         Some(x.parse::<f64>().ok()? + count(text.chars().count()) * LETTER)
+    }
+
+    #[test]
+    fn a_protocol_has_its_colour_wherever_it_stands() {
+        let names = [
+            "corosync (model)",
+            "mine",
+            "ringwright, patient",
+            "ringwright, fast",
+        ];
+        assert_eq!(colours(names), [1, 6, 5, 0]);
+        assert_eq!(colours(["ringwright", "corosync", "corosync 2"]), [0, 1, 6]);
     }
 
     #[test]

@@ -5,8 +5,10 @@
 
 mod axis;
 mod draw;
+mod trade_off;
 
 pub use axis::Spacing;
+pub use trade_off::{Setting, trade_off};
 
 /// A chart: several panels that share a title, a legend and an x axis.
 #[derive(Clone, Debug)]
@@ -15,7 +17,7 @@ pub struct Chart {
     pub title: String,
     /// The conditions of the measurement.
     pub subtitle: String,
-    /// Names of the lines; a line's index determines its colour and mark in all panels.
+    /// Names of the lines; a line's name determines its colour and mark.
     pub lines: Vec<String>,
     /// Panels in rows.
     pub rows: Vec<Vec<Panel>>,
@@ -52,8 +54,6 @@ pub struct Panel {
 pub struct Point {
     /// The position on the x axis.
     pub x: f64,
-    /// The ends of a horizontal error bar, if `x` was measured too.
-    pub x_range: Option<[f64; 2]>,
     /// The median of the measurements, where the mark is drawn.
     pub median: f64,
     /// The lowest measurement, where the error bar begins.

@@ -7,11 +7,12 @@ use std::fmt::Write;
 use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ringwright_conf::term::Failure;
 use ringwright_step::Timeline;
 
-use crate::pages::{escape, figure, story};
+use crate::pages::{escape, figure, film, story};
 
 const PAGE: &str = include_str!("page.html");
 const STYLE: &str = include_str!("page.css");
@@ -85,7 +86,7 @@ impl Page {
 
     /// Adds a chart of measurements, given as SVG.
     pub fn chart(&mut self, svg: &str) -> &mut Self {
-        let _ = writeln!(self.body, "<div style=\"overflow-x:auto\">{svg}</div>");
+        let _ = writeln!(self.body, "<div class=\"plot\">{svg}</div>");
         self
     }
 
@@ -105,6 +106,16 @@ impl Page {
             );
         }
         self.body.push_str("</tbody></table></div>\n");
+        self
+    }
+
+    /// Adds the pictures of these runs side by side, with a play button and a slider.
+    pub fn films(&mut self, timelines: &[&Timeline]) -> &mut Self {
+        let film = |timeline: &&Timeline| film(&story::software_of(timeline), timeline);
+        let films: Vec<_> = timelines.iter().map(film).collect();
+        let until = timelines.iter().map(|timeline| timeline.until).max();
+        let until = Duration::from_micros(until.unwrap_or(0));
+        self.body += &ringwright_picture::player(&films, until);
         self
     }
 
@@ -174,7 +185,7 @@ impl Page {
                 "{{help}}",
                 if self.timelines > 0 { "" } else { " hidden" }.to_owned(),
             ),
-            ("{{script}}", SCRIPT.to_owned()),
+            ("{{script}}", [SCRIPT, ringwright_picture::SCRIPT].concat()),
         ];
         // Insert the body last, so that placeholders in it are not replaced.
         let (head, tail) = PAGE
@@ -204,7 +215,14 @@ pub fn style() -> String {
         "@media screen and (prefers-color-scheme:dark){{:root:not([data-theme]){{color-scheme:dark;{}}}}}",
         figure::palette::properties(true)
     );
-    format!("{theme}\n{dark}\n{STYLE}\n{}", figure::STYLE)
+    [
+        &theme,
+        &dark,
+        STYLE,
+        figure::STYLE,
+        ringwright_picture::STYLE,
+    ]
+    .join("\n")
 }
 
 /// Checks before a long operation that the output files can be written. Doesn't leave new files behind, because the operation may

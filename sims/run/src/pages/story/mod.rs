@@ -14,5 +14,6 @@ pub use faults::faults;
 pub use period::{alarms, holders, list, merge_adjacent, name, nodes, seconds, verdicts};
 pub use summary::{FinalState, final_states, lost};
 pub use words::{
-    STATES, abbreviate_ranges, implementation, set, shows_membership, software, state, view,
+    STATES, abbreviate_ranges, implementation, set, shows_membership, software, software_of, state,
+    view,
 };

@@ -82,10 +82,7 @@ pub fn verdicts(timeline: &Timeline) -> Vec<(Period, Verdict)> {
 /// Returns the numbers of the nodes holding the floating address over time.
 pub fn holders(timeline: &Timeline) -> Vec<(Period, Vec<u32>)> {
     let at = |from: Micros| {
-        let holds = |lane: &&Lane| {
-            let next = lane.spans.partition_point(|span| span.to <= from);
-            lane.spans.get(next).is_some_and(|span| span.floating)
-        };
+        let holds = |lane: &&Lane| lane.span_at(from).floating;
         let holders = timeline.lanes.iter().filter(holds);
         holders.map(|lane| lane.node).collect()
     };

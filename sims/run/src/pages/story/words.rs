@@ -2,8 +2,8 @@
 //!
 //! It is kept in one place so that the terminal output, the figures and the pages agree.
 
-use ringwright_step::Implementation;
 use ringwright_step::timeline::{Lane, Span, State, View};
+use ringwright_step::{Implementation, Timeline};
 
 /// States by their names in the style sheet, with descriptions.
 pub const STATES: &[(&str, &str)] = &[
@@ -92,6 +92,14 @@ fn runs(members: &str) -> String {
 /// Returns `corosync 2.4.3` or `ringwright`.
 pub fn software(lane: &Lane) -> String {
     implementation(lane.implementation)
+}
+
+/// Returns what the machines of a run have, such as `corosync 3.1.7 and ringwright`.
+pub fn software_of(timeline: &Timeline) -> String {
+    let mut all: Vec<_> = timeline.lanes.iter().map(software).collect();
+    all.sort();
+    all.dedup();
+    all.join(" and ")
 }
 
 /// Returns `corosync 2.4.3` or `ringwright`.

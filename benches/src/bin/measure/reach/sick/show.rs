@@ -109,7 +109,6 @@ pub(super) fn chart(runs: &[Run], nodes: u32) -> Chart {
         let point = |rarity| {
             let (x, time) = (f64::from(rarity), run.latency_exceeded_by_one_in(rarity));
             Point {
-                x_range: None,
                 x,
                 median: time,
                 min: time,

@@ -2,10 +2,9 @@
 
 use std::io::{self, Write};
 
-use anstyle::{AnsiColor, Style};
-use ringwright_conf::Severity;
+use anstyle::Style;
 use ringwright_conf::lint::{RULES, Rule};
-use ringwright_conf::term::{width, wrapped};
+use ringwright_conf::term::{colour, width, wrapped};
 
 use super::draw::WIDTH;
 
@@ -51,14 +50,4 @@ pub(crate) fn list() -> io::Result<()> {
         )?;
     }
     Ok(())
-}
-
-/// Returns the style in which a severity is printed.
-pub(super) fn colour(severity: Severity) -> Style {
-    let colour = match severity {
-        Severity::Error => AnsiColor::BrightRed,
-        Severity::Warning => AnsiColor::Yellow,
-        Severity::Info => AnsiColor::BrightBlue,
-    };
-    colour.on_default().bold()
 }

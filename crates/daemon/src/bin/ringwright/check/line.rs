@@ -5,18 +5,15 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
-use anstyle::Style;
 use ringwright_conf::Severity;
 use ringwright_conf::lint::Finding;
-use ringwright_conf::term::{counted, width, wrapped};
+use ringwright_conf::term::counted;
 
-use super::explain::colour;
 use super::unsupported::Unsupported;
 use super::{CheckedFiles, count, draw, sanitized, settings};
 
 /// The longest line, in columns.
 const WIDTH: usize = 118;
-const BOLD: Style = Style::new().bold();
 
 /// Prints all findings, the options that ringwright doesn't support, and the counts.
 pub(crate) fn text(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
@@ -77,22 +74,7 @@ fn line(found: &CheckedFiles, together: &[&Finding]) -> String {
         [one, more @ ..] => format!("{} and in {} more files", place(one), more.len()),
         [] => String::new(),
     };
-    let (rule, message) = (finding.rule, sanitized(&finding.message));
-    let (severity, colour) = (rule.severity, colour(rule.severity));
-    let remedy = sanitized(finding.help.as_deref().unwrap_or(rule.remedy));
-    let lead = format!("{places}: {severity}: ");
-    let columns = width(WIDTH);
-    let message = wrapped(&format!("{lead}{message}"), columns);
-    let message = message.replace('\n', "\n  ");
-    let head = match message.strip_prefix(&lead) {
-        Some(message) => format!("{places}: {colour}{severity}{colour:#}: {BOLD}{message}{BOLD:#}"),
-        None => message,
-    };
-    let remedy = wrapped(
-        &format!("{remedy} [{}]", rule.name),
-        columns.saturating_sub(4),
-    );
-    format!("{head}\n    {}", remedy.replace('\n', "\n    "))
+    ringwright_conf::term::finding(&places, finding, WIDTH)
 }
 
 /// Prints the reasons why a ringwright node would not run the files; reasons that apply to several files are merged.

@@ -19,7 +19,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use ringwright_conf::lint::{self, ClusterConfigs, CorosyncVersion, Edit, Finding, Fixed, lint};
-use ringwright_conf::term::{Failure, File, Outcome, UNUSABLE, cluster, unusable};
+use ringwright_conf::term::{Failure, File, Outcome, UNUSABLE, cluster, sanitized, unusable};
 use ringwright_conf::{Document, LineKind, Severity};
 
 pub(crate) use explain::{explain, list};
@@ -192,9 +192,4 @@ fn count<'a>(findings: impl IntoIterator<Item = &'a Finding>, severity: Severity
     findings
         .filter(|found| found.rule.severity == severity)
         .count()
-}
-
-/// Replaces control characters, which could move the terminal's cursor.
-fn sanitized(text: &str) -> String {
-    text.replace(char::is_control, "\u{fffd}")
 }

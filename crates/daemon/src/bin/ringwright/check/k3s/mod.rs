@@ -19,8 +19,8 @@ use std::process::ExitCode;
 use ringwright_conf::Severity;
 use ringwright_conf::term::{Outcome, counted};
 
-use super::explain::colour;
 use read::{Server, canonical_address, servers};
+use ringwright_conf::term::colour;
 
 /// Minimum number of servers for a datastore that survives the loss of one.
 const SERVERS_MIN: usize = 3;

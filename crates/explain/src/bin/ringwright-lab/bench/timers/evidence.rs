@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use ringwright_conf::term::{Failure, UNUSABLE, counted};
 use ringwright_explain::logs::Input;
+use ringwright_run::bench::intervals::count_interval;
 use ringwright_run::bench::parallel::stop_on_ctrl_c;
-use ringwright_run::bench::sample::count_interval;
 
 /// corosync logs a stall that exceeds this share of its token timeout.
 const LOGGED_SHARE: f64 = 0.8;

@@ -105,7 +105,7 @@ pub(crate) fn run(options: &Options) -> Outcome {
     let is_shown = accepted.is_some() && doubts.is_empty();
     // Short or doubtful evidence can show that the present timers are too short, but not that they are too long.
     let least = if is_shown {
-        replay::TOKEN_MIN
+        ringwright_run::bench::file::TOKEN_MIN
     } else {
         file.token()
     };
@@ -260,7 +260,7 @@ impl Advice<'_> {
             .map(|(_, text)| text.into())
             .chain(file.watchdog_warning(&self.timers()))
             .chain(self.limits())
-            .chain(file.notes())
+            .chain(file.notes(usize::MAX))
             .collect()
     }
 
@@ -275,8 +275,12 @@ impl Advice<'_> {
             )),
         };
         let limits: Vec<_> = shortness.into_iter().chain(self.doubts.clone()).collect();
-        (!limits.is_empty())
-            .then(|| limits.join(". ") + ". Longer stalls may come, so `token` isn't lowered.")
+        let consequence = if self.coefficient < self.file.coefficient() {
+            "Longer stalls may come, so the timeout is only lowered because of the watchdog."
+        } else {
+            "Longer stalls may come, so the timeout isn't lowered."
+        };
+        (!limits.is_empty()).then(|| format!("{}. {consequence}", limits.join(". ")))
     }
 
     fn reasons(&self) -> String {
@@ -304,11 +308,15 @@ impl Advice<'_> {
                 counted(count, "longer stall")
             ),
         };
+        let period = if *observed > 0.0 {
+            format!(", in {} altogether", time(*observed))
+        } else {
+            String::new()
+        };
         format!(
-            "Evidence: {} on {}, in {} altogether.{longest} Stalls below {} may have gone unnoticed. The timers survive at least {}.{accepted}",
+            "Evidence: {} on {}{period}.{longest} Stalls below {} may have gone unnoticed. The timers survive at least {}.{accepted}",
             counted(stalls.len(), "stall"),
             counted(*hosts, "host"),
-            time(*observed),
             seconds(*threshold),
             time(self.stall)
         )

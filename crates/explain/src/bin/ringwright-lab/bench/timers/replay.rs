@@ -10,8 +10,6 @@ use ringwright_run::bench::parallel;
 use ringwright_run::bench::sample::Sample;
 use ringwright_sims::convergence::{Profile, Scenario, Trial};
 
-/// The lowest `token` that is recommended, in ms. It was corosync's default until 3.0. Below it, lost packets matter more than stalls.
-pub(super) const TOKEN_MIN: u32 = 1000;
 /// The highest `token` that is recommended, in ms.
 pub(super) const TOKEN_MAX: u32 = 300_000;
 /// The step between the values of `token_coefficient` that are tried, and the lowest value, in ms.
