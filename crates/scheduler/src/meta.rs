@@ -33,7 +33,7 @@ impl MetaAttributes {
         };
         let mut cluster = WorkingSet::empty(cib, Options::default().rules(cib), now, false);
         cluster.date_result = date_result;
-        cluster.unpack_configuration();
+        cluster.read_configuration();
         let mut all = BTreeMap::new();
         for id in cluster.rscs.ids() {
             let resource = &cluster.rscs[id];

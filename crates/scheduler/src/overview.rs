@@ -135,7 +135,7 @@ impl WorkingSet<'_> {
                     online: n.online,
                     unclean: n.unclean,
                     standby: n.standby,
-                    standby_by_failure: n.standby_onfail,
+                    standby_by_failure: n.standby_after_failure,
                     pending: n.pending,
                     shutting_down: n.shutdown,
                     maintenance: n.maintenance,

@@ -245,7 +245,7 @@ impl WorkingSet<'_> {
     /// Runs all stages of the scheduler. Their order matters, because each stage builds on the scores and actions of the earlier ones.
     fn decide(&mut self) {
         self.apply_health();
-        self.unpack_constraints();
+        self.expand_constraints();
         self.apply_base_scores();
         for rsc in self.top.clone() {
             self.with_cause(rsc, |_| Cause::Container, |c| c.internal_constraints(rsc));

@@ -27,7 +27,10 @@ impl WorkingSet<'_> {
 
     /// Adds the orderings and colocations that a bundle implies between itself and its parts.
     pub(super) fn bundle_constraints(&mut self, bundle: RscId) {
-        let (first, then) = (OrderFlags::FIRST_PRINTED, OrderFlags::THEN_PRINTED);
+        let (first, then) = (
+            OrderFlags::KEEPS_FIRST_IN_GRAPH,
+            OrderFlags::KEEPS_THEN_IN_GRAPH,
+        );
         let child = self.contained(bundle);
         if let Some(child) = child {
             self.order_known((bundle, "start"), (child, "start"), first);
@@ -49,7 +52,7 @@ impl WorkingSet<'_> {
         self.order_known((bundle, "stopped"), (bundle, "start"), optional);
         self.order_known((bundle, "stopped"), (bundle, "promote"), optional);
         self.order_known((bundle, "demoted"), (bundle, "start"), optional);
-        let runnable = OrderFlags::RUNNABLE_LEFT;
+        let runnable = OrderFlags::NEEDS_RUNNABLE_FIRST;
         self.order_known((bundle, "running"), (bundle, "promote"), runnable);
         self.order_known((bundle, "demoted"), (bundle, "stop"), optional);
         self.order_known((bundle, "demote"), (bundle, "demoted"), optional);
@@ -62,9 +65,12 @@ impl WorkingSet<'_> {
 
     fn replica_constraints(&mut self, bundle: RscId, replica: &Replica) {
         let container = replica.container;
-        let (first, then) = (OrderFlags::FIRST_PRINTED, OrderFlags::THEN_PRINTED);
+        let (first, then) = (
+            OrderFlags::KEEPS_FIRST_IN_GRAPH,
+            OrderFlags::KEEPS_THEN_IN_GRAPH,
+        );
         self.internal_constraints(container);
-        let flags = OrderFlags::RUNNABLE_LEFT | first;
+        let flags = OrderFlags::NEEDS_RUNNABLE_FIRST | first;
         self.order_known((bundle, "start"), (container, "start"), flags);
         if let Some(child) = replica.child {
             self.order_known((bundle, "stop"), (child, "stop"), first);
@@ -74,11 +80,11 @@ impl WorkingSet<'_> {
         self.order_known((container, "stop"), (bundle, "stopped"), then);
         if let Some(ip) = replica.ip {
             self.internal_constraints(ip);
-            let flags = OrderFlags::RUNNABLE_LEFT | OrderFlags::PRESERVE;
+            let flags = OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::EVEN_IF_CONTAINED;
             self.order_known((ip, "start"), (container, "start"), flags);
-            let flags = OrderFlags::IMPLIES_FIRST | OrderFlags::PRESERVE;
+            let flags = OrderFlags::REQUIRES_FIRST | OrderFlags::EVEN_IF_CONTAINED;
             self.order_known((container, "stop"), (ip, "stop"), flags);
-            self.new_colocation(Colocation {
+            self.register_colocation(Colocation {
                 id: None,
                 attribute: None,
                 score: INFINITY,

@@ -55,7 +55,7 @@ impl WorkingSet<'_> {
         }
         if self.rscs[rsc].orphan {
             if !self.in_collective(rsc) {
-                self.lrm_delete(rsc, node, false, "orphan");
+                self.schedule_history_deletion(rsc, node, false, "orphan");
             }
             return;
         }
@@ -68,7 +68,7 @@ impl WorkingSet<'_> {
                 let stop = self.stop_action(rsc, node, false);
                 self.set_reason(stop, "resource definition change");
             }
-            self.lrm_delete(rsc, node, false, "resource definition change");
+            self.schedule_history_deletion(rsc, node, false, "resource definition change");
         }
         if !active {
             return;

@@ -51,7 +51,7 @@ impl WorkingSet<'_> {
         let stop = self.collective_action(rsc, "stop", !pending.stopping, true);
         let stopped = self.collective_action(rsc, "stopped", !pending.stopping, true);
         // An instance that moves or restarts is away for a while, so the resources ordered after the clone restart instead of migrating.
-        self.actions[stop].migrate_runnable = !instances.iter().any(|instance| {
+        self.actions[stop].may_migrate = !instances.iter().any(|instance| {
             let mut own = PendingActions::default();
             self.collect_pending(*instance, &mut own);
             own.stopping && own.starting
@@ -116,14 +116,22 @@ impl WorkingSet<'_> {
     /// Adds the orderings between a clone's pseudo actions and its instances, and among the instances of an ordered clone.
     pub(super) fn clone_constraints(&mut self, rsc: RscId) {
         self.order_known((rsc, "stopped"), (rsc, "start"), OrderFlags::OPTIONAL);
-        self.order_known((rsc, "start"), (rsc, "running"), OrderFlags::RUNNABLE_LEFT);
-        self.order_known((rsc, "stop"), (rsc, "stopped"), OrderFlags::RUNNABLE_LEFT);
+        self.order_known(
+            (rsc, "start"),
+            (rsc, "running"),
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
+        );
+        self.order_known(
+            (rsc, "stop"),
+            (rsc, "stopped"),
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
+        );
         if self.rscs[rsc].promotable {
             self.order_known((rsc, "demoted"), (rsc, "stop"), OrderFlags::OPTIONAL);
             self.order_known(
                 (rsc, "running"),
                 (rsc, "promote"),
-                OrderFlags::RUNNABLE_LEFT,
+                OrderFlags::NEEDS_RUNNABLE_FIRST,
             );
         }
         let ordered = self.rscs[rsc].clone.as_ref().is_some_and(|c| c.ordered);
@@ -135,11 +143,23 @@ impl WorkingSet<'_> {
         let mut before: Vec<RscId> = Vec::new();
         for child in self.children(rsc) {
             self.internal_constraints(child);
-            let flags = OrderFlags::RUNNABLE_LEFT | OrderFlags::FIRST_PRINTED;
+            let flags = OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::KEEPS_FIRST_IN_GRAPH;
             self.order_known((rsc, "start"), (child, "start"), flags);
-            self.order_known((child, "start"), (rsc, "running"), OrderFlags::THEN_PRINTED);
-            self.order_known((rsc, "stop"), (child, "stop"), OrderFlags::FIRST_PRINTED);
-            self.order_known((child, "stop"), (rsc, "stopped"), OrderFlags::THEN_PRINTED);
+            self.order_known(
+                (child, "start"),
+                (rsc, "running"),
+                OrderFlags::KEEPS_THEN_IN_GRAPH,
+            );
+            self.order_known(
+                (rsc, "stop"),
+                (child, "stop"),
+                OrderFlags::KEEPS_FIRST_IN_GRAPH,
+            );
+            self.order_known(
+                (child, "stop"),
+                (rsc, "stopped"),
+                OrderFlags::KEEPS_THEN_IN_GRAPH,
+            );
             for earlier in &before {
                 self.order_known((*earlier, "start"), (child, "start"), OrderFlags::OPTIONAL);
                 self.order_known((child, "stop"), (*earlier, "stop"), OrderFlags::OPTIONAL);
@@ -169,12 +189,12 @@ impl WorkingSet<'_> {
             self.order_known(
                 (rsc, "demote"),
                 (child, "demote"),
-                OrderFlags::FIRST_PRINTED,
+                OrderFlags::KEEPS_FIRST_IN_GRAPH,
             );
             self.order_known(
                 (child, "demote"),
                 (rsc, "demoted"),
-                OrderFlags::THEN_PRINTED,
+                OrderFlags::KEEPS_THEN_IN_GRAPH,
             );
             if let Some(l) = last.filter(|_| ordered) {
                 self.order_known((l, "promote"), (child, "promote"), OrderFlags::OPTIONAL);

@@ -313,7 +313,13 @@ impl WorkingSet<'_> {
     }
 
     /// Schedules the deletion of a resource's history from a node, between its stop and its next start.
-    pub(crate) fn lrm_delete(&mut self, rsc: RscId, node: NodeId, optional: bool, reason: &str) {
+    pub(crate) fn schedule_history_deletion(
+        &mut self,
+        rsc: RscId,
+        node: NodeId,
+        optional: bool,
+        reason: &str,
+    ) {
         if self.rscs[rsc].failed || self.nodes[node].unclean || !self.nodes[node].online {
             return;
         }
@@ -321,7 +327,7 @@ impl WorkingSet<'_> {
         self.actions[id].optional = false;
         self.set_reason(id, reason);
         let flags = if optional {
-            OrderFlags::IMPLIES_THEN
+            OrderFlags::REQUIRES_THEN
         } else {
             OrderFlags::OPTIONAL
         };

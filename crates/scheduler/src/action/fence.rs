@@ -20,7 +20,7 @@ impl WorkingSet<'_> {
             // A guest node is fenced by stopping its container, not by a fence device.
             if self.is_guest(node)
                 || self.nodes[node]
-                    .remote_rsc
+                    .connection
                     .is_some_and(|r| self.rscs[r].container.is_some())
             {
                 if self.nodes[node].remote_requires_reset && managed && self.can_fence(node) {
@@ -72,17 +72,17 @@ impl WorkingSet<'_> {
     }
 
     fn schedule_fence(&mut self, node: NodeId) -> ActionId {
-        let fence = self.fence_op(node, false);
+        let fence = self.fencing_action(node, false);
         let reason = self.nodes[node].fence_reason.clone();
         self.set_reason(fence, reason.as_deref().unwrap_or("node is unclean"));
         for rsc in self.top.clone() {
-            self.order_vs_fence(rsc, fence, node);
+            self.order_around_fencing(rsc, fence, node);
         }
         fence
     }
 
     /// Returns the action that fences a node.
-    pub(crate) fn fence_op(&mut self, node: NodeId, pseudo: bool) -> ActionId {
+    pub(crate) fn fencing_action(&mut self, node: NodeId, pseudo: bool) -> ActionId {
         let how = self.config.stonith_action.clone();
         self.fence_op_as(node, &how, pseudo)
     }
@@ -103,16 +103,16 @@ impl WorkingSet<'_> {
             ..Action::default()
         });
         self.actions_by_name.insert(name, id);
-        self.fence_ops.entry(node).or_default().push(id);
+        self.fencing_actions.entry(node).or_default().push(id);
         id
     }
 
     /// Orders the actions of a resource and its children relative to the fencing of `target`.
-    fn order_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
+    fn order_around_fencing(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let children = self.children(rsc);
         if !children.is_empty() {
             for c in children {
-                self.order_vs_fence(c, fence, target);
+                self.order_around_fencing(c, fence, target);
             }
             return;
         }
@@ -127,14 +127,18 @@ impl WorkingSet<'_> {
     /// `target` and might be running there.
     fn order_starts_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let r = &self.rscs[rsc];
-        let unknown = r.allowed.get(target).is_some() && !r.known_on.contains(target);
+        let unknown = r.allowed.get(target).is_some() && !r.probed_nodes.contains(target);
         for a in r.actions.clone() {
             match self.actions[a].needs {
                 Needs::Fencing | Needs::Unfencing => {
                     self.order_actions(fence, a, OrderFlags::OPTIONAL);
                 }
                 Needs::Quorum if unknown && self.actions[a].is("start") => {
-                    self.order_actions(fence, a, OrderFlags::OPTIONAL | OrderFlags::RUNNABLE_LEFT);
+                    self.order_actions(
+                        fence,
+                        a,
+                        OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST,
+                    );
                 }
                 _ => {}
             }
@@ -152,7 +156,7 @@ impl WorkingSet<'_> {
                 .collect()
         };
         let stops = on_target(self, "stop");
-        let top = self.uber_parent(rsc);
+        let top = self.outermost_group_or_clone(rsc);
         let parent_stop = if implicit && !stops.is_empty() {
             self.first_action(top, "stop", None)
         } else {
@@ -163,10 +167,10 @@ impl WorkingSet<'_> {
             self.actions[stop].runnable = true;
             if implicit {
                 if !bundled {
-                    self.order_actions(fence, stop, OrderFlags::PRESERVE);
+                    self.order_actions(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
                 }
                 if let Some(p) = parent_stop {
-                    self.order_actions(fence, p, OrderFlags::PRESERVE);
+                    self.order_actions(fence, p, OrderFlags::EVEN_IF_CONTAINED);
                 }
             }
         }
@@ -178,7 +182,11 @@ impl WorkingSet<'_> {
             self.actions[demote].pseudo = true;
             self.actions[demote].runnable = true;
             if !bundled && implicit {
-                self.order_actions(fence, demote, OrderFlags::PRESERVE | OrderFlags::OPTIONAL);
+                self.order_actions(
+                    fence,
+                    demote,
+                    OrderFlags::EVEN_IF_CONTAINED | OrderFlags::OPTIONAL,
+                );
             }
         }
     }
@@ -186,7 +194,7 @@ impl WorkingSet<'_> {
     /// Fences a guest node by stopping its container.
     fn fence_guest_node(&mut self, node: NodeId) {
         let container = self.nodes[node]
-            .remote_rsc
+            .connection
             .and_then(|r| self.rscs[r].container);
         let stop = container.and_then(|c| self.first_action(c, "stop", None));
         let start = container.and_then(|c| self.first_action(c, "start", None));
@@ -198,25 +206,25 @@ impl WorkingSet<'_> {
         a.runnable = true;
         a.optional = false;
         self.set_reason(fence, "guest is unclean");
-        let flags = OrderFlags::RUNNABLE_LEFT | OrderFlags::IMPLIES_THEN;
+        let flags = OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::REQUIRES_THEN;
         if let Some(stop) = stop {
             // The guest's host may have to be fenced first.
             let host = self.actions[stop].node;
             match host.filter(|_| self.actions[stop].pseudo) {
                 Some(host) => {
-                    let parent = self.fence_op(host, false);
+                    let parent = self.fencing_action(host, false);
                     self.order_actions(parent, fence, flags)
                 }
                 None => self.order_actions(stop, fence, flags),
             };
         } else if let Some(stop) = self.nodes[node]
-            .remote_rsc
+            .connection
             .and_then(|r| self.first_action(r, "stop", None))
         {
             self.order_actions(stop, fence, OrderFlags::OPTIONAL);
         }
         for rsc in self.top.clone() {
-            self.order_vs_fence(rsc, fence, node);
+            self.order_around_fencing(rsc, fence, node);
         }
     }
 
@@ -257,7 +265,7 @@ impl WorkingSet<'_> {
                 Endpoint::Action(unfence),
                 flags,
             );
-            let flags = OrderFlags::IMPLIES_THEN_ON_NODE | OrderFlags::SAME_NODE;
+            let flags = OrderFlags::REQUIRES_THEN_ON_NODE | OrderFlags::SAME_NODE;
             self.record_order(
                 Endpoint::Action(unfence),
                 Endpoint::task(rsc, "start".into()),

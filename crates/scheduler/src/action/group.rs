@@ -26,8 +26,16 @@ impl WorkingSet<'_> {
 
     pub(super) fn group_constraints(&mut self, rsc: RscId) {
         self.order_known((rsc, "stopped"), (rsc, "start"), OrderFlags::OPTIONAL);
-        self.order_known((rsc, "start"), (rsc, "running"), OrderFlags::RUNNABLE_LEFT);
-        self.order_known((rsc, "stop"), (rsc, "stopped"), OrderFlags::RUNNABLE_LEFT);
+        self.order_known(
+            (rsc, "start"),
+            (rsc, "running"),
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
+        );
+        self.order_known(
+            (rsc, "stop"),
+            (rsc, "stopped"),
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
+        );
         let mut previous = None;
         let mut last_active = None;
         for member in self.children(rsc) {
@@ -53,12 +61,12 @@ impl WorkingSet<'_> {
         let ordered = self.rscs[group].group_ordered;
         let promotable = self.group_promotable(group);
         let mut down = OrderFlags::NONE;
-        let mut downed = OrderFlags::THEN_PRINTED;
-        let up = OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT;
+        let mut downed = OrderFlags::KEEPS_THEN_IN_GRAPH;
+        let up = OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST;
         match previous {
             None if ordered => {
                 down = OrderFlags::OPTIONAL;
-                downed = OrderFlags::IMPLIES_THEN;
+                downed = OrderFlags::REQUIRES_THEN;
             }
             Some(p) if self.rscs[group].group_colocated => {
                 self.colocate_member(member, p);
@@ -71,37 +79,37 @@ impl WorkingSet<'_> {
         self.order_known(
             (group, "start"),
             (member, "start"),
-            OrderFlags::FIRST_PRINTED,
+            OrderFlags::KEEPS_FIRST_IN_GRAPH,
         );
         self.order_known(
             (group, "stop"),
             (member, "stop"),
-            down | OrderFlags::FIRST_PRINTED,
+            down | OrderFlags::KEEPS_FIRST_IN_GRAPH,
         );
         self.order_known((member, "stop"), (group, "stopped"), downed);
         self.order_known(
             (member, "start"),
             (group, "running"),
-            up | OrderFlags::THEN_PRINTED,
+            up | OrderFlags::KEEPS_THEN_IN_GRAPH,
         );
         if !ordered {
             self.order_known(
                 (group, "start"),
                 (member, "start"),
-                up | OrderFlags::FIRST_PRINTED,
+                up | OrderFlags::KEEPS_FIRST_IN_GRAPH,
             );
             if promotable {
                 self.order_known(
                     (group, "promote"),
                     (member, "promote"),
-                    up | OrderFlags::FIRST_PRINTED,
+                    up | OrderFlags::KEEPS_FIRST_IN_GRAPH,
                 );
             }
         } else if let Some(p) = previous {
             self.order_known((p, "start"), (member, "start"), up);
             let is_new = |r: RscId| self.rscs[r].running_on.is_empty();
             if self.rules.later_members_restart() && is_new(p) && !is_new(member) {
-                let flags = OrderFlags::IMPLIES_FIRST | OrderFlags::RUNNABLE_LEFT;
+                let flags = OrderFlags::REQUIRES_FIRST | OrderFlags::NEEDS_RUNNABLE_FIRST;
                 self.order_known((member, "stop"), (p, "start"), flags);
             }
             self.order_known(
@@ -118,7 +126,7 @@ impl WorkingSet<'_> {
 
     fn colocate_member(&mut self, member: RscId, previous: RscId) {
         let influence = self.rscs[member].critical;
-        self.new_colocation(Colocation {
+        self.register_colocation(Colocation {
             id: None,
             attribute: None,
             score: INFINITY,
@@ -140,18 +148,20 @@ impl WorkingSet<'_> {
         self.order_known(
             (group, "demote"),
             (member, "demote"),
-            down | OrderFlags::FIRST_PRINTED,
+            down | OrderFlags::KEEPS_FIRST_IN_GRAPH,
         );
         self.order_known((member, "demote"), (group, "demoted"), downed);
         self.order_known(
             (member, "promote"),
             (group, "promoted"),
-            OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT | OrderFlags::THEN_PRINTED,
+            OrderFlags::REQUIRES_THEN
+                | OrderFlags::NEEDS_RUNNABLE_FIRST
+                | OrderFlags::KEEPS_THEN_IN_GRAPH,
         );
         self.order_known(
             (group, "promote"),
             (member, "promote"),
-            OrderFlags::FIRST_PRINTED,
+            OrderFlags::KEEPS_FIRST_IN_GRAPH,
         );
     }
 }

@@ -29,13 +29,13 @@ impl WorkingSet<'_> {
         let stop = self.stop_action(rsc, current, true);
         let to = (!partial).then(|| self.rsc_action(rsc, "migrate_to", 0, Some(current), true));
         let from = self.rsc_action(rsc, "migrate_from", 0, Some(target), true);
-        self.actions[start].migrate_runnable = true;
-        self.actions[stop].migrate_runnable = true;
+        self.actions[start].may_migrate = true;
+        self.actions[stop].may_migrate = true;
         self.actions[start].pseudo = true;
-        self.actions[from].migrate_runnable = true;
+        self.actions[from].may_migrate = true;
         let needs = self.actions[start].needs;
         let on = |task: &'static str| Endpoint::task(rsc, task.into());
-        let together = OrderFlags::OPTIONAL | OrderFlags::IMPLIES_FIRST_MIGRATABLE;
+        let together = OrderFlags::OPTIONAL | OrderFlags::MIGRATION_REQUIRES_FIRST;
         if let Some(to) = to {
             self.actions[to].needs = needs;
             self.record_order(on("monitor"), on("migrate_to"), OrderFlags::OPTIONAL);
@@ -48,7 +48,7 @@ impl WorkingSet<'_> {
         self.record_order(
             on("migrate_from"),
             on("start"),
-            together | OrderFlags::PSEUDO_LEFT,
+            together | OrderFlags::PSEUDO_IF_FIRST_RUNS,
         );
     }
 }

@@ -71,8 +71,8 @@ impl WorkingSet<'_> {
             let runnable = self.actions[complete].runnable;
             self.actions[post].runnable = runnable;
             self.actions[done].runnable = runnable;
-            self.order_actions(complete, post, OrderFlags::IMPLIES_THEN);
-            self.order_actions(post, done, OrderFlags::IMPLIES_THEN);
+            self.order_actions(complete, post, OrderFlags::REQUIRES_THEN);
+            self.order_actions(post, done, OrderFlags::REQUIRES_THEN);
             made.post = Some(post);
             made.post_done = Some(done);
         }

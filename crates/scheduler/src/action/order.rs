@@ -160,8 +160,8 @@ impl WorkingSet<'_> {
                     task,
                     interval_ms,
                 } => {
-                    let dangling =
-                        self.actions[first].rsc == Some(*rsc) && self.actions[first].dangle;
+                    let dangling = self.actions[first].rsc == Some(*rsc)
+                        && self.actions[first].cleans_up_migration;
                     for then in self.actions_of(*rsc, task, *interval_ms) {
                         self.order_with_dangle(first, then, order.flags, dangling);
                     }
@@ -175,10 +175,10 @@ impl WorkingSet<'_> {
         first: ActionId,
         then: ActionId,
         flags: OrderFlags,
-        dangling: bool,
+        is_cleanup: bool,
     ) {
-        let flags = if dangling {
-            flags & !OrderFlags::IMPLIES_THEN
+        let flags = if is_cleanup {
+            flags & !OrderFlags::REQUIRES_THEN
         } else {
             flags
         };

@@ -50,9 +50,9 @@ impl WorkingSet<'_> {
         }
         let current = self.current_node(rsc);
         // A completed live migration still needs a stop on its source, to clean up.
-        for node in self.rscs[rsc].dangling.clone() {
+        for node in self.rscs[rsc].uncleaned_sources.clone() {
             let stop = self.stop_action(rsc, node, false);
-            self.actions[stop].dangle = true;
+            self.actions[stop].cleans_up_migration = true;
         }
         let assigned = self.rscs[rsc].assigned;
         let moving = current.is_some()
@@ -64,7 +64,7 @@ impl WorkingSet<'_> {
         self.check_multiple(rsc, current, &mut need_stop, &mut migrate);
         if self.rscs[rsc].start_pending {
             let start = self.start_action(rsc, assigned, true);
-            self.actions[start].print_always = true;
+            self.actions[start].always_in_graph = true;
         }
         let mut need_promote = false;
         if !moving {
@@ -241,7 +241,7 @@ impl WorkingSet<'_> {
             }
             if self.rscs[rsc].needs_unfencing && self.have_unfencing {
                 let unfence = self.unfence_op(node);
-                self.order_actions(stop, unfence, OrderFlags::IMPLIES_FIRST);
+                self.order_actions(stop, unfence, OrderFlags::REQUIRES_FIRST);
             }
         }
     }
@@ -249,7 +249,7 @@ impl WorkingSet<'_> {
     fn do_start(&mut self, rsc: RscId, node: Option<NodeId>, optional: bool, restarting: bool) {
         let start = self.start_action(rsc, node, true);
         if let Some(n) = node {
-            self.order_vs_unfence(rsc, n, start, OrderFlags::IMPLIES_THEN);
+            self.order_vs_unfence(rsc, n, start, OrderFlags::REQUIRES_THEN);
         }
         if self.actions[start].runnable && !optional {
             self.actions[start].optional = false;
@@ -303,16 +303,20 @@ impl WorkingSet<'_> {
         if !self.rscs[rsc].managed {
             return;
         }
-        let flags = OrderFlags::OPTIONAL | OrderFlags::IMPLIES_THEN | OrderFlags::RESTART;
+        let flags = OrderFlags::OPTIONAL | OrderFlags::REQUIRES_THEN | OrderFlags::RESTART;
         self.order_known((rsc, "stop"), (rsc, "start"), flags);
         let promotable = self.clone_of(rsc).is_some_and(|c| self.rscs[c].promotable);
         if promotable || self.rscs[rsc].role > Role::Unpromoted {
             self.order_known(
                 (rsc, "demote"),
                 (rsc, "stop"),
-                OrderFlags::PROMOTED_IMPLIES_FIRST,
+                OrderFlags::PROMOTED_REQUIRES_FIRST,
             );
-            self.order_known((rsc, "start"), (rsc, "promote"), OrderFlags::RUNNABLE_LEFT);
+            self.order_known(
+                (rsc, "start"),
+                (rsc, "promote"),
+                OrderFlags::NEEDS_RUNNABLE_FIRST,
+            );
         }
         let flags = OrderFlags::SAME_NODE | OrderFlags::THEN_CANCELS_FIRST;
         self.order_known((rsc, "delete"), (rsc, "monitor"), flags);
@@ -339,7 +343,7 @@ impl WorkingSet<'_> {
             self.record_order(
                 Endpoint::task(rsc, "stop".into()),
                 Endpoint::Action(load),
-                OrderFlags::LOAD,
+                OrderFlags::FREES_CAPACITY,
             );
         }
         for node in self.rscs[rsc].allowed.nodes() {
@@ -347,12 +351,12 @@ impl WorkingSet<'_> {
             self.record_order(
                 Endpoint::Action(load),
                 Endpoint::task(rsc, "start".into()),
-                OrderFlags::LOAD,
+                OrderFlags::FREES_CAPACITY,
             );
             self.record_order(
                 Endpoint::Action(load),
                 Endpoint::task(rsc, "migrate_to".into()),
-                OrderFlags::LOAD,
+                OrderFlags::FREES_CAPACITY,
             );
         }
     }
@@ -371,7 +375,7 @@ impl WorkingSet<'_> {
         let container = self.rscs[rsc].container.expect("just seen");
         let mut remote = None;
         if self.rscs[rsc].remote_node.is_some() {
-            if !self.rscs[rsc].allow_remote_remotes {
+            if !self.rscs[rsc].may_lead_to_remote_host {
                 self.avoid_remote_nodes(container);
             }
             self.order_known((container, "monitor"), (rsc, "stop"), OrderFlags::OPTIONAL);
@@ -382,25 +386,25 @@ impl WorkingSet<'_> {
         }
         if let Some(remote) = remote {
             for node in self.rscs[rsc].allowed.nodes() {
-                if self.nodes[node].remote_rsc != Some(remote) {
+                if self.nodes[node].connection != Some(remote) {
                     self.rscs[rsc].allowed.set(node, -INFINITY);
                 }
             }
             return;
         }
-        let flags = OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT;
+        let flags = OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST;
         self.order_known((container, "start"), (rsc, "start"), flags);
         self.order_known(
             (rsc, "stop"),
             (container, "stop"),
-            OrderFlags::IMPLIES_FIRST,
+            OrderFlags::REQUIRES_FIRST,
         );
-        let score = if self.rscs[rsc].allow_remote_remotes {
+        let score = if self.rscs[rsc].may_lead_to_remote_host {
             10_000
         } else {
             INFINITY
         };
-        self.new_colocation(Colocation {
+        self.register_colocation(Colocation {
             id: None,
             attribute: None,
             score,
@@ -414,8 +418,8 @@ impl WorkingSet<'_> {
 
     /// Returns the connection to the guest node that a resource hosts.
     pub(crate) fn guest_connection(&self, container: RscId) -> Option<RscId> {
-        let fillers = &self.rscs[container].fillers;
-        fillers
+        let resources_inside = &self.rscs[container].resources_inside;
+        resources_inside
             .iter()
             .copied()
             .find(|f| self.rscs[*f].remote_node.is_some())
@@ -423,7 +427,7 @@ impl WorkingSet<'_> {
 
     fn avoid_remote_nodes(&mut self, rsc: RscId) {
         for node in self.rscs[rsc].allowed.nodes() {
-            if self.nodes[node].remote_rsc.is_some() {
+            if self.nodes[node].connection.is_some() {
                 self.rscs[rsc].allowed.set(node, -INFINITY);
             }
         }

@@ -60,7 +60,7 @@ impl WorkingSet<'_> {
         let chosen = children
             .iter()
             .copied()
-            .find(|c| self.rscs[*c].known_on.contains(node))
+            .find(|c| self.rscs[*c].probed_nodes.contains(node))
             .or_else(|| {
                 children
                     .iter()
@@ -83,7 +83,9 @@ impl WorkingSet<'_> {
                 return false;
             }
         }
-        if r.container.is_some() && r.remote_node.is_none() || r.orphan || r.known_on.contains(node)
+        if r.container.is_some() && r.remote_node.is_none()
+            || r.orphan
+            || r.probed_nodes.contains(node)
         {
             return false;
         }
@@ -93,7 +95,7 @@ impl WorkingSet<'_> {
             Discovery::Always
         };
         let mode = r.discovery.get(&node).copied().unwrap_or(other);
-        let top = self.uber_parent(rsc);
+        let top = self.outermost_group_or_clone(rsc);
         if (r.discovery_exclusive || self.rscs[top].discovery_exclusive)
             && (r.allowed.get(node).is_none() || mode != Discovery::Exclusive)
         {
@@ -106,7 +108,7 @@ impl WorkingSet<'_> {
     /// then waits until the guest is known to be down.
     fn await_guest(&mut self, rsc: RscId, node: NodeId) -> bool {
         let n = &self.nodes[node];
-        let Some(container) = n.remote_rsc.and_then(|r| self.rscs[r].container) else {
+        let Some(container) = n.connection.and_then(|r| self.rscs[r].container) else {
             return false;
         };
         let guest = &self.rscs[container];
@@ -114,7 +116,10 @@ impl WorkingSet<'_> {
             .assigned
             .is_some_and(|to| !guest.running_on.contains(&to));
         let awaited = if guest.role == Role::Stopped {
-            if guest.assigned.is_none_or(|to| guest.known_on.contains(to)) {
+            if guest
+                .assigned
+                .is_none_or(|to| guest.probed_nodes.contains(to))
+            {
                 return true;
             }
             "monitor"
@@ -129,7 +134,7 @@ impl WorkingSet<'_> {
         };
         self.record_order(
             Endpoint::task(container, awaited.into()),
-            Endpoint::task(self.uber_parent(rsc), "start".into()),
+            Endpoint::task(self.outermost_group_or_clone(rsc), "start".into()),
             OrderFlags::OPTIONAL,
         );
         true
@@ -150,7 +155,7 @@ impl WorkingSet<'_> {
             None
         };
         let mut flags = OrderFlags::OPTIONAL;
-        let top = self.uber_parent(rsc);
+        let top = self.outermost_group_or_clone(rsc);
         let active = if self.rules.probes_block_inactive_instances() {
             top
         } else {
@@ -158,7 +163,7 @@ impl WorkingSet<'_> {
         };
         // If the probe can't run, block the start only if the resource is inactive. Otherwise a running resource would be stopped.
         if !self.actions[probe].runnable && self.rscs[active].running_on.is_empty() {
-            flags |= OrderFlags::RUNNABLE_LEFT;
+            flags |= OrderFlags::NEEDS_RUNNABLE_FIRST;
         }
         let started = self.clone_of(rsc).unwrap_or(rsc);
         self.record_order(
@@ -181,7 +186,7 @@ impl WorkingSet<'_> {
         }
         for probe in self.actions.ids().collect::<Vec<_>>() {
             let a = &self.actions[probe];
-            let Some(top) = a.rsc.map(|r| self.uber_parent(r)) else {
+            let Some(top) = a.rsc.map(|r| self.outermost_group_or_clone(r)) else {
                 continue;
             };
             if a.runnable
@@ -192,7 +197,8 @@ impl WorkingSet<'_> {
                 continue;
             }
             for whole in a.after.clone() {
-                let blocks = |w: &Wait| w.action == probe && w.flags.has(OrderFlags::RUNNABLE_LEFT);
+                let blocks =
+                    |w: &Wait| w.action == probe && w.flags.has(OrderFlags::NEEDS_RUNNABLE_FIRST);
                 let start = &self.actions[whole];
                 if start.rsc != Some(top) || !start.is("start") || start.before.iter().any(blocks) {
                     continue;
@@ -202,7 +208,7 @@ impl WorkingSet<'_> {
                         self.order_actions(
                             probe,
                             then,
-                            OrderFlags::OPTIONAL | OrderFlags::RUNNABLE_LEFT,
+                            OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST,
                         );
                     }
                 }
@@ -214,7 +220,9 @@ impl WorkingSet<'_> {
         let a = &self.actions[action];
         a.is("start")
             && a.rsc.is_some_and(|r| {
-                r != top && self.uber_parent(r) == top && self.rscs[r].running_on.is_empty()
+                r != top
+                    && self.outermost_group_or_clone(r) == top
+                    && self.rscs[r].running_on.is_empty()
             })
     }
 }

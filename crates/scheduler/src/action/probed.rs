@@ -55,7 +55,8 @@ impl WorkingSet<'_> {
                 .and_then(|clone| self.compatible_instance(probed, clone, Role::Unknown, false));
             for &successor in &self.actions[then].after {
                 let mut waits = self.actions[successor].before.iter();
-                let must = waits.any(|w| w.action == then && w.flags.has(OrderFlags::IMPLIES_THEN));
+                let must =
+                    waits.any(|w| w.action == then && w.flags.has(OrderFlags::REQUIRES_THEN));
                 let part = self.actions[successor].rsc;
                 let is_part = whole.is_some_and(|whole| self.is_part(part, whole, probed))
                     && (interleaved.is_none() || beside == part);
@@ -97,7 +98,7 @@ impl WorkingSet<'_> {
             }
             let kept = OrderFlags::UNLESS_FIRST_MIGRATES | OrderFlags::SAME_NODE;
             let flags = match order.flags {
-                OrderFlags::ANTI_COLOCATION | OrderFlags::LOAD => order.flags,
+                OrderFlags::ANTI_COLOCATION | OrderFlags::FREES_CAPACITY => order.flags,
                 flags => OrderFlags::OPTIONAL | flags & kept,
             };
             let thens = match &order.then {

@@ -84,10 +84,10 @@ impl WorkingSet<'_> {
 
     fn order_monitor(&mut self, rsc: RscId, monitor: ActionId, next: Role) {
         let after = |task: &'static str| Endpoint::task(rsc, task.into());
-        let flags = OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT;
+        let flags = OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST;
         self.record_order(after("start"), Endpoint::Action(monitor), flags);
         self.record_order(after("reload-agent"), Endpoint::Action(monitor), flags);
-        let flags = OrderFlags::OPTIONAL | OrderFlags::RUNNABLE_LEFT;
+        let flags = OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST;
         if next == Role::Promoted {
             self.record_order(after("promote"), Endpoint::Action(monitor), flags);
         } else if self.rscs[rsc].role == Role::Promoted {
@@ -124,7 +124,7 @@ impl WorkingSet<'_> {
         };
         let managed = self.rscs[rsc].managed;
         for probe in on_node(self, "monitor").into_iter().filter(|_| managed) {
-            self.order_actions(probe, monitor, OrderFlags::RUNNABLE_LEFT);
+            self.order_actions(probe, monitor, OrderFlags::NEEDS_RUNNABLE_FIRST);
         }
         for stop in on_node(self, "stop") {
             if !self.actions[stop].optional && self.actions[monitor].optional {
@@ -137,7 +137,7 @@ impl WorkingSet<'_> {
                 self.order_actions(
                     stop,
                     monitor,
-                    OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT,
+                    OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST,
                 );
             }
         }
@@ -156,7 +156,7 @@ impl WorkingSet<'_> {
         self.record_order(
             Endpoint::Action(cancel),
             Endpoint::task(rsc, then.into()),
-            OrderFlags::RUNNABLE_LEFT,
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
         );
     }
 

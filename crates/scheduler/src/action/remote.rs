@@ -66,7 +66,7 @@ impl WorkingSet<'_> {
             let Some(node) = a.node.filter(|n| self.nodes[*n].is_remote() && !a.pseudo) else {
                 continue;
             };
-            let Some(connection) = self.nodes[node].remote_rsc else {
+            let Some(connection) = self.nodes[node].connection else {
                 continue;
             };
             self.order_stop_after_connection(rsc, id, connection);
@@ -94,7 +94,7 @@ impl WorkingSet<'_> {
 
     /// Makes `action` wait for the start of `rsc`.
     fn start_first(&mut self, rsc: RscId, action: ActionId, more: OrderFlags) {
-        let flags = OrderFlags::PRESERVE | OrderFlags::RUNNABLE_LEFT | more;
+        let flags = OrderFlags::EVEN_IF_CONTAINED | OrderFlags::NEEDS_RUNNABLE_FIRST | more;
         self.record_order(
             Endpoint::task(rsc, "start".into()),
             Endpoint::Action(action),
@@ -105,7 +105,11 @@ impl WorkingSet<'_> {
     /// Makes the stop of `rsc` wait for `action`.
     fn stop_after(&mut self, action: ActionId, rsc: RscId, more: OrderFlags) {
         let stop = Endpoint::task(rsc, "stop".into());
-        self.record_order(Endpoint::Action(action), stop, OrderFlags::PRESERVE | more);
+        self.record_order(
+            Endpoint::Action(action),
+            stop,
+            OrderFlags::EVEN_IF_CONTAINED | more,
+        );
     }
 
     fn order_in_guest(&mut self, id: ActionId, node: NodeId, connection: RscId, container: RscId) {
@@ -115,7 +119,7 @@ impl WorkingSet<'_> {
         }
         match OrderingClass::from_task(&self.actions[id].task) {
             OrderingClass::Up => {
-                self.start_first(container, id, OrderFlags::IMPLIES_THEN);
+                self.start_first(container, id, OrderFlags::REQUIRES_THEN);
                 self.start_first(connection, id, OrderFlags::NONE);
             }
             OrderingClass::Demote | OrderingClass::Stop
@@ -129,7 +133,7 @@ impl WorkingSet<'_> {
                 self.stop_after(id, connection, OrderFlags::NONE);
             }
             OrderingClass::Other if self.actions[id].interval_ms > 0 => {
-                self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
+                self.start_first(connection, id, OrderFlags::REQUIRES_THEN);
             }
             OrderingClass::Other => self.start_first(connection, id, OrderFlags::NONE),
         }
@@ -139,7 +143,7 @@ impl WorkingSet<'_> {
         let state = self.connection_state(node, connection);
         match OrderingClass::from_task(&self.actions[id].task) {
             OrderingClass::Up if state == Connection::Failed => {
-                self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
+                self.start_first(connection, id, OrderFlags::REQUIRES_THEN);
             }
             OrderingClass::Up => self.start_first(connection, id, OrderFlags::NONE),
             OrderingClass::Stop if state == Connection::Failed => {
@@ -148,7 +152,7 @@ impl WorkingSet<'_> {
             OrderingClass::Stop => {
                 let goes = self.rscs[connection].next_role == Role::Stopped;
                 if state == Connection::Alive || goes {
-                    self.stop_after(id, connection, OrderFlags::IMPLIES_FIRST);
+                    self.stop_after(id, connection, OrderFlags::REQUIRES_FIRST);
                 } else {
                     self.start_first(connection, id, OrderFlags::NONE);
                 }
@@ -159,7 +163,7 @@ impl WorkingSet<'_> {
                 }
             }
             OrderingClass::Other if self.actions[id].interval_ms > 0 => {
-                self.start_first(connection, id, OrderFlags::IMPLIES_THEN);
+                self.start_first(connection, id, OrderFlags::REQUIRES_THEN);
             }
             OrderingClass::Other => self.order_check(id, node, connection, state),
         }
@@ -172,7 +176,7 @@ impl WorkingSet<'_> {
             self.fence_node(node, reason);
         }
         if state == Connection::Stopped && self.current_node(connection).is_some() {
-            self.stop_after(id, connection, OrderFlags::RUNNABLE_LEFT);
+            self.stop_after(id, connection, OrderFlags::NEEDS_RUNNABLE_FIRST);
         } else {
             self.start_first(connection, id, OrderFlags::NONE);
         }

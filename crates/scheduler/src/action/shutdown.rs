@@ -30,7 +30,11 @@ impl WorkingSet<'_> {
             .filter(|a| self.actions[*a].node == Some(node))
             .collect();
         for stop in stops {
-            self.order_actions(stop, id, OrderFlags::OPTIONAL | OrderFlags::RUNNABLE_LEFT);
+            self.order_actions(
+                stop,
+                id,
+                OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST,
+            );
         }
         id
     }

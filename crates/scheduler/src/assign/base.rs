@@ -207,7 +207,7 @@ impl WorkingSet<'_> {
     }
 
     fn apply_exclusive_discovery(&mut self, rsc: RscId) {
-        let top = self.uber_parent(rsc);
+        let top = self.outermost_group_or_clone(rsc);
         if !self.rscs[rsc].discovery_exclusive && !self.rscs[top].discovery_exclusive {
             return;
         }

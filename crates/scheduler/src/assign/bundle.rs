@@ -9,10 +9,10 @@ use crate::state::{Colocation, Replica, Role, WorkingSet};
 
 impl WorkingSet<'_> {
     pub(super) fn assign_bundle(&mut self, bundle: RscId) {
-        if !self.rscs[bundle].provisional || self.rscs[bundle].allocating {
+        if !self.rscs[bundle].awaits_assignment || self.rscs[bundle].being_assigned {
             return;
         }
-        self.rscs[bundle].allocating = true;
+        self.rscs[bundle].being_assigned = true;
         self.record_scores(self.rules.bundle_step(), bundle);
         let containers = self.containers(bundle);
         let containers = self.sorted_instances(bundle, containers);
@@ -35,8 +35,8 @@ impl WorkingSet<'_> {
             }
             self.assign(child, None);
         }
-        self.rscs[bundle].allocating = false;
-        self.rscs[bundle].provisional = false;
+        self.rscs[bundle].being_assigned = false;
+        self.rscs[bundle].awaits_assignment = false;
     }
 
     fn assign_replica(&mut self, replica: &Replica) {
@@ -46,9 +46,9 @@ impl WorkingSet<'_> {
         if let Some(remote) = replica.remote {
             let host = self.rscs[replica.container].assigned;
             // All connections to containers on one remote node must run on the same host.
-            let nested = host.and_then(|h| self.nodes[h].remote_rsc);
+            let nested = host.and_then(|h| self.nodes[h].connection);
             if let Some(primary) = nested {
-                self.new_colocation(Colocation {
+                self.register_colocation(Colocation {
                     id: None,
                     attribute: None,
                     score: INFINITY,
@@ -72,9 +72,9 @@ impl WorkingSet<'_> {
             }
         }
         let clone = self.rscs[child].parent.expect("an instance");
-        self.rscs[clone].allocating = true;
+        self.rscs[clone].being_assigned = true;
         self.assign(child, Some(own));
-        self.rscs[clone].allocating = false;
+        self.rscs[clone].being_assigned = false;
     }
 
     /// Applies a colocation whose primary is a bundle. Returns what it adds to the dependent's promotion priority.
@@ -84,7 +84,7 @@ impl WorkingSet<'_> {
         primary: RscId,
         id: ColocationId,
     ) -> Score {
-        if self.rscs[primary].provisional {
+        if self.rscs[primary].awaits_assignment {
             return 0;
         }
         let c = &self.colocations[id];

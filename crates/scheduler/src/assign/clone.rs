@@ -13,7 +13,7 @@ use crate::state::{Kind, Role, WorkingSet};
 impl WorkingSet<'_> {
     pub(super) fn assign_clone(&mut self, clone: RscId) {
         // The clone is already assigned, or a cycle of colocations has led back to it.
-        if !self.rscs[clone].provisional || self.rscs[clone].allocating {
+        if !self.rscs[clone].awaits_assignment || self.rscs[clone].being_assigned {
             return;
         }
         if self.rscs[clone].promotable {
@@ -23,7 +23,7 @@ impl WorkingSet<'_> {
                 |c| c.add_promotion_scores(clone),
             );
         }
-        self.rscs[clone].allocating = true;
+        self.rscs[clone].being_assigned = true;
         for id in self.colocations_of(clone, Side::Dependent) {
             let primary = self.colocations[id].primary;
             self.assign(primary, None);
@@ -42,8 +42,8 @@ impl WorkingSet<'_> {
         if self.rscs[clone].promotable {
             self.set_promoted_roles(clone);
         }
-        self.rscs[clone].provisional = false;
-        self.rscs[clone].allocating = false;
+        self.rscs[clone].awaits_assignment = false;
+        self.rscs[clone].being_assigned = false;
     }
 
     fn add_dependents_of_clone(&mut self, clone: RscId) {
@@ -63,12 +63,12 @@ impl WorkingSet<'_> {
         primary: RscId,
         id: ColocationId,
     ) -> Score {
-        if self.rscs[primary].provisional {
+        if self.rscs[primary].awaits_assignment {
             return 0;
         }
         let c = &self.colocations[id];
         if self.rscs[primary].promotable && c.primary_role != Role::Unknown {
-            if self.rscs[dependent].provisional {
+            if self.rscs[dependent].awaits_assignment {
                 self.colocate_with_role(dependent, primary, id);
                 return 0;
             }

@@ -23,7 +23,7 @@ pub(crate) enum ColocationEffect {
 
 impl WorkingSet<'_> {
     /// Registers a colocation with both its resources. A score of 0 has no effect, and is dropped.
-    pub(crate) fn new_colocation(&mut self, c: Colocation) {
+    pub(crate) fn register_colocation(&mut self, c: Colocation) {
         if c.score == 0 {
             return;
         }
@@ -39,15 +39,15 @@ impl WorkingSet<'_> {
     }
 
     pub(super) fn insert_this_with(&mut self, rsc: RscId, id: ColocationId) {
-        let mut list = core::mem::take(&mut self.rscs[rsc].this_with);
+        let mut list = core::mem::take(&mut self.rscs[rsc].as_dependent);
         self.insert(&mut list, id, Side::Dependent);
-        self.rscs[rsc].this_with = list;
+        self.rscs[rsc].as_dependent = list;
     }
 
     pub(super) fn insert_with_this(&mut self, rsc: RscId, id: ColocationId) {
-        let mut list = core::mem::take(&mut self.rscs[rsc].with_this);
+        let mut list = core::mem::take(&mut self.rscs[rsc].as_primary);
         self.insert(&mut list, id, Side::Primary);
-        self.rscs[rsc].with_this = list;
+        self.rscs[rsc].as_primary = list;
     }
 
     /// For two resources that must not run together: on any one node, `first` must leave its role before `then` takes on its own.
@@ -84,7 +84,7 @@ impl WorkingSet<'_> {
     /// Returns true if the dependent influences the placement of the primary.
     pub(crate) fn has_influence(&self, c: &Colocation, rsc: Option<RscId>) -> bool {
         let r = &self.rscs[rsc.unwrap_or(c.primary)];
-        if self.rscs[c.dependent].allow_remote_remotes && !r.failed && r.running_on.len() == 1 {
+        if self.rscs[c.dependent].may_lead_to_remote_host && !r.failed && r.running_on.len() == 1 {
             return false;
         }
         c.influence || r.running_on.is_empty()
@@ -99,7 +99,7 @@ impl WorkingSet<'_> {
         preview: bool,
     ) -> ColocationEffect {
         let (d, p) = (&self.rscs[dependent], &self.rscs[primary]);
-        if !preview && p.provisional {
+        if !preview && p.awaits_assignment {
             return ColocationEffect::Nothing;
         }
         let (dependent, primary) = (self.role_holder(dependent), self.role_holder(primary));
@@ -107,10 +107,10 @@ impl WorkingSet<'_> {
         let promotable = self
             .clone_of(dependent)
             .is_some_and(|x| self.rscs[x].promotable);
-        if c.dependent_role >= Role::Unpromoted && promotable && !inside.provisional {
+        if c.dependent_role >= Role::Unpromoted && promotable && !inside.awaits_assignment {
             return ColocationEffect::Role;
         }
-        if !preview && !d.provisional {
+        if !preview && !d.awaits_assignment {
             return ColocationEffect::Nothing;
         }
         let inverted = c.score < 0 && self.rules.negative_colocations_need_other_roles();
@@ -140,7 +140,7 @@ impl WorkingSet<'_> {
         if !self.nodes[node].of_bundle || !self.rules.containers_have_roles() {
             return node;
         }
-        let connection = self.nodes[node].remote_rsc;
+        let connection = self.nodes[node].connection;
         let container = connection.and_then(|r| self.rscs[r].container);
         let host = container.and_then(|c| self.rscs[c].assigned.or_else(|| self.current_node(c)));
         host.unwrap_or(node)

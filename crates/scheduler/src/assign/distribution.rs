@@ -41,7 +41,7 @@ impl WorkingSet<'_> {
             placed += i32::from(kept);
         }
         for &instance in instances {
-            if !self.rscs[instance].provisional {
+            if !self.rscs[instance].awaits_assignment {
                 continue;
             }
             if placed >= max {
@@ -59,7 +59,7 @@ impl WorkingSet<'_> {
     /// Returns the node on which a healthy instance runs, unless that node is unavailable or already has `share` instances.
     fn node_to_keep(&self, clone: RscId, instance: RscId, share: i32) -> Option<NodeId> {
         let r = &self.rscs[instance];
-        if r.running_on.is_empty() || !r.provisional || r.failed {
+        if r.running_on.is_empty() || !r.awaits_assignment || r.failed {
             return None;
         }
         let node = self.current_node(instance)?;
@@ -79,7 +79,7 @@ impl WorkingSet<'_> {
         left: i32,
     ) -> bool {
         let allowed = self.rscs[instance].allowed.get(node);
-        if allowed.is_none_or(|score| score < 0) || self.rscs[instance].allocating {
+        if allowed.is_none_or(|score| score < 0) || self.rscs[instance].being_assigned {
             return false;
         }
         let parts = [&[instance][..], &self.rscs[instance].children].concat();
@@ -104,7 +104,7 @@ impl WorkingSet<'_> {
                 // If the instance found no node, its members are skipped.
                 if chosen.is_some() || *part == instance {
                     self.unassign(*part);
-                    self.rscs[*part].provisional = true;
+                    self.rscs[*part].awaits_assignment = true;
                 }
             }
             let Some(chosen) = chosen else {
@@ -128,10 +128,10 @@ impl WorkingSet<'_> {
         all: bool,
         node_max: i32,
     ) -> bool {
-        if !self.rscs[instance].provisional {
+        if !self.rscs[instance].awaits_assignment {
             return self.location(instance, false).is_some();
         }
-        if self.rscs[instance].allocating {
+        if self.rscs[instance].being_assigned {
             return false;
         }
         if !self.rules.colocations_are_inherited() {
@@ -166,7 +166,7 @@ impl WorkingSet<'_> {
             return;
         }
         self.unassign(instance);
-        self.rscs[instance].provisional = true;
+        self.rscs[instance].awaits_assignment = true;
         if self.rscs[instance].next_role == Role::Stopped {
             self.rscs[instance].next_role = self.target_role(instance).unwrap_or(Role::Unknown);
         }
@@ -175,13 +175,13 @@ impl WorkingSet<'_> {
     /// Copies the clone's colocations to an instance. Unless `all` is set, which means that some nodes get no instance, positive
     /// preferences are left out.
     fn inherit_colocations(&mut self, clone: RscId, instance: RscId, all: bool) {
-        for id in self.rscs[clone].this_with.clone() {
+        for id in self.rscs[clone].as_dependent.clone() {
             let score = self.colocations[id].score;
             if all || !(0..INFINITY).contains(&score) {
                 self.insert_this_with(instance, id);
             }
         }
-        for id in self.rscs[clone].with_this.clone() {
+        for id in self.rscs[clone].as_primary.clone() {
             let c = &self.colocations[id];
             if self.has_influence(c, Some(instance)) && (all || c.score < 0) {
                 self.insert_with_this(instance, id);

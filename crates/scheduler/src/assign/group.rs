@@ -7,18 +7,18 @@ use crate::state::WorkingSet;
 
 impl WorkingSet<'_> {
     pub(super) fn assign_group(&mut self, rsc: RscId, prefer: Option<NodeId>) -> Option<NodeId> {
-        if !self.rscs[rsc].provisional {
+        if !self.rscs[rsc].awaits_assignment {
             return self.group_node(rsc);
         }
-        if self.rscs[rsc].allocating {
+        if self.rscs[rsc].being_assigned {
             return None;
         }
         let members = self.children(rsc);
         let Some(&first) = members.first() else {
-            self.rscs[rsc].provisional = false;
+            self.rscs[rsc].awaits_assignment = false;
             return None;
         };
-        self.rscs[rsc].allocating = true;
+        self.rscs[rsc].being_assigned = true;
         self.rscs[rsc].role = self.rscs[first].role;
         if !self.rules.colocations_are_inherited() {
             self.copy_colocations_to_members(rsc, &members);
@@ -31,8 +31,8 @@ impl WorkingSet<'_> {
         }
         let role = self.rscs[first].next_role;
         self.set_next_role(rsc, role);
-        self.rscs[rsc].allocating = false;
-        self.rscs[rsc].provisional = false;
+        self.rscs[rsc].being_assigned = false;
+        self.rscs[rsc].awaits_assignment = false;
         if self.rscs[rsc].group_colocated {
             node
         } else {
@@ -44,10 +44,10 @@ impl WorkingSet<'_> {
     /// gets those in which it is the primary.
     fn copy_colocations_to_members(&mut self, group: RscId, members: &[RscId]) {
         if let (Some(&first), Some(&last)) = (members.first(), members.last()) {
-            for id in self.rscs[group].this_with.clone() {
+            for id in self.rscs[group].as_dependent.clone() {
                 self.insert_this_with(first, id);
             }
-            for id in self.rscs[group].with_this.clone() {
+            for id in self.rscs[group].as_primary.clone() {
                 self.insert_with_this(last, id);
             }
         }
@@ -61,7 +61,7 @@ impl WorkingSet<'_> {
             .take_while(|m| !self.rscs[**m].managed)
             .count();
         for &m in members.iter().take(unmanaged + 1).skip(1) {
-            for id in self.rscs[group].this_with.clone() {
+            for id in self.rscs[group].as_dependent.clone() {
                 if self.colocations[id].score >= INFINITY {
                     self.insert_this_with(m, id);
                 }
@@ -105,7 +105,7 @@ impl WorkingSet<'_> {
         id: ColocationId,
     ) -> Score {
         let mut by = 0;
-        if self.rscs[primary].provisional {
+        if self.rscs[primary].awaits_assignment {
             return by;
         }
         let members = self.children(primary);

@@ -33,8 +33,8 @@ impl WorkingSet<'_> {
 
     fn own_colocations(&self, rsc: RscId, side: Side) -> &[ColocationId] {
         match side {
-            Side::Dependent => &self.rscs[rsc].this_with,
-            Side::Primary => &self.rscs[rsc].with_this,
+            Side::Dependent => &self.rscs[rsc].as_dependent,
+            Side::Primary => &self.rscs[rsc].as_primary,
         }
     }
 
@@ -114,7 +114,7 @@ impl WorkingSet<'_> {
             let data = self.rscs[clone].clone.as_ref();
             return data.is_some_and(|data| data.roles_begun);
         }
-        self.rscs[rsc].parent == Some(clone) && !self.rscs[rsc].provisional
+        self.rscs[rsc].parent == Some(clone) && !self.rscs[rsc].awaits_assignment
     }
 
     /// Inserts a colocation into a list that is sorted by the importance of the resource on the other side.

@@ -128,7 +128,7 @@ impl WorkingSet<'_> {
             return;
         }
         self.unassign(rsc);
-        self.rscs[rsc].provisional = false;
+        self.rscs[rsc].awaits_assignment = false;
         let Some(node) = node else {
             if self.tentative {
                 return;
@@ -153,7 +153,7 @@ impl WorkingSet<'_> {
 
     pub(crate) fn unassign(&mut self, rsc: RscId) {
         if let Some(old) = self.rscs[rsc].assigned.take() {
-            self.rscs[rsc].provisional = true;
+            self.rscs[rsc].awaits_assignment = true;
             self.nodes[old].assigned -= 1;
             self.release_capacity(rsc, old);
         }

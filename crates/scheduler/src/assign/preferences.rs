@@ -74,16 +74,16 @@ impl WorkingSet<'_> {
     /// Adds the preferences of a dependent, and of its own dependents, to its primary's table.
     pub(crate) fn add_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
         // A cycle of colocations has led back to this resource.
-        if self.rscs[rsc].merging {
+        if self.rscs[rsc].being_merged {
             return;
         }
-        self.rscs[rsc].merging = true;
+        self.rscs[rsc].being_merged = true;
         if self.rscs[rsc].kind == Kind::Group {
             self.add_group_preferences(rsc, table, path);
         } else {
             self.add_own_preferences(rsc, table, path);
         }
-        self.rscs[rsc].merging = false;
+        self.rscs[rsc].being_merged = false;
     }
 
     fn add_group_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {

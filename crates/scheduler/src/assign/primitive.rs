@@ -16,16 +16,19 @@ impl WorkingSet<'_> {
         prefer: Option<NodeId>,
     ) -> Option<NodeId> {
         // A member or instance is only assigned as part of its parent.
-        if let Some(parent) = self.rscs[rsc].parent.filter(|p| !self.rscs[*p].allocating) {
+        if let Some(parent) = self.rscs[rsc]
+            .parent
+            .filter(|p| !self.rscs[*p].being_assigned)
+        {
             self.assign(parent, prefer);
         }
-        if !self.rscs[rsc].provisional {
+        if !self.rscs[rsc].awaits_assignment {
             return self.rscs[rsc].assigned;
         }
-        if self.rscs[rsc].allocating {
+        if self.rscs[rsc].being_assigned {
             return None;
         }
-        self.rscs[rsc].allocating = true;
+        self.rscs[rsc].being_assigned = true;
         self.apply_colocations(rsc);
         self.with_cause(rsc, |_| Cause::Stopped, |c| c.limit_next_role(rsc));
         self.record_scores("pcmk__primitive_assign", rsc);
@@ -40,10 +43,10 @@ impl WorkingSet<'_> {
             self.assign_to(rsc, node);
         } else if self.config.stop_all {
             self.assign_to(rsc, None);
-        } else if self.rscs[rsc].provisional {
+        } else if self.rscs[rsc].awaits_assignment {
             self.pick_node(rsc, prefer);
         }
-        self.rscs[rsc].allocating = false;
+        self.rscs[rsc].being_assigned = false;
         if self.rscs[rsc].remote_node.is_some() {
             self.connection_assigned(rsc);
         }

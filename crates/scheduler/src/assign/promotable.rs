@@ -69,7 +69,7 @@ impl WorkingSet<'_> {
         let on_host = self.rscs[rsc].meta("container-attribute-target") == Some("host");
         if on_host {
             let host = self.nodes[node]
-                .remote_rsc
+                .connection
                 .and_then(|r| self.rscs[r].container)
                 .and_then(|c| self.rscs[c].assigned.or(self.current_node(c)));
             if let Some(host) = host {
@@ -91,10 +91,10 @@ impl WorkingSet<'_> {
                 return allowed;
             }
         }
-        if r.running_on.is_empty() && r.known_on.is_empty() {
+        if r.running_on.is_empty() && r.probed_nodes.is_empty() {
             return allowed;
         }
-        allowed && (r.known_on.contains(node) || r.running_on.contains(&node))
+        allowed && (r.probed_nodes.contains(node) || r.running_on.contains(&node))
     }
 
     /// Returns the primitives in all instances of the clone that have the same name as `rsc`.
@@ -115,7 +115,7 @@ impl WorkingSet<'_> {
     fn is_probed(&self, clone: RscId, rsc: RscId, node: NodeId) -> bool {
         self.siblings(clone, rsc)
             .into_iter()
-            .any(|p| self.rscs[p].known_on.contains(node))
+            .any(|p| self.rscs[p].probed_nodes.contains(node))
     }
 
     /// Chooses the next role of every instance, after all have been assigned to nodes.
@@ -192,7 +192,7 @@ impl WorkingSet<'_> {
             return (self.role(child, true) == Role::Promoted).then_some(node);
         }
         // The priority is checked for the instance as a whole, not for the members of a group instance.
-        let unfit = r.parent == Some(clone) && (r.priority < 0 || r.sort_index < 0);
+        let unfit = r.parent == Some(clone) && (r.priority < 0 || r.promotion_rank < 0);
         if unfit || !self.available(node) {
             return None;
         }
@@ -206,7 +206,7 @@ impl WorkingSet<'_> {
 
     /// Returns true for a guest node whose container will not run anywhere.
     fn guest_will_stop(&self, node: NodeId) -> bool {
-        let connection = self.nodes[node].remote_rsc;
+        let connection = self.nodes[node].connection;
         let container = connection.and_then(|r| self.rscs[r].container);
         container.is_some_and(|c| self.location(c, false).is_none())
     }
@@ -244,7 +244,7 @@ impl WorkingSet<'_> {
             self.apply_colocation(child, primary, id, true);
         }
         let r = &mut self.rscs[child];
-        r.sort_index = if next == Role::Promoted {
+        r.promotion_rank = if next == Role::Promoted {
             INFINITY
         } else {
             r.priority
@@ -253,15 +253,15 @@ impl WorkingSet<'_> {
 
     /// Sorts the instances so that the best candidates for promotion come first.
     fn sort_promotable(&mut self, clone: RscId) {
-        if self.rscs[clone].merging {
+        if self.rscs[clone].being_merged {
             return;
         }
-        self.rscs[clone].merging = true;
+        self.rscs[clone].being_merged = true;
         if let Some(data) = &mut self.rscs[clone].clone {
             data.roles_begun = true;
         }
         for child in self.children(clone) {
-            let index = self.rscs[child].sort_index;
+            let index = self.rscs[child].promotion_rank;
             if let Some(node) = self.location(child, false).filter(|_| index >= 0) {
                 self.rscs[clone].allowed.add(node, index);
             }
@@ -271,16 +271,16 @@ impl WorkingSet<'_> {
         for child in self.children(clone) {
             let r = &self.rscs[child];
             if !r.managed && r.next_role == Role::Promoted {
-                self.rscs[child].sort_index = INFINITY;
+                self.rscs[child].promotion_rank = INFINITY;
                 continue;
             }
-            if r.sort_index < 0 {
+            if r.promotion_rank < 0 {
                 continue;
             }
             if let Some(node) = self.location(child, false)
                 && let Some(score) = self.rscs[clone].allowed.get(node)
             {
-                self.rscs[child].sort_index = score;
+                self.rscs[child].promotion_rank = score;
             }
         }
         let mut children = core::mem::take(&mut self.rscs[clone].children);
@@ -288,11 +288,13 @@ impl WorkingSet<'_> {
             self.compare_promotable(clone, a, b)
         });
         self.rscs[clone].children = children;
-        self.rscs[clone].merging = false;
+        self.rscs[clone].being_merged = false;
     }
 
     fn compare_promotable(&mut self, clone: RscId, a: RscId, b: RscId) -> Ordering {
-        let index = self.rscs[b].sort_index.cmp(&self.rscs[a].sort_index);
+        let index = self.rscs[b]
+            .promotion_rank
+            .cmp(&self.rscs[a].promotion_rank);
         let role = self.role(b, true).cmp(&self.role(a, true));
         match index.then(role) {
             Ordering::Equal => self.compare_instances(clone, a, b),

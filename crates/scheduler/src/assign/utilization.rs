@@ -155,7 +155,7 @@ impl WorkingSet<'_> {
     /// Adds the requirements of resources that are not assigned yet, each counted once.
     fn add_need(&self, rsc: RscId, all: &[RscId], sum: &mut Amounts) {
         let r = &self.rscs[rsc];
-        if !r.provisional {
+        if !r.awaits_assignment {
             return;
         }
         match r.kind {
@@ -199,12 +199,12 @@ impl WorkingSet<'_> {
             _ => rsc,
         };
         let mut table = self.rscs[start].allowed.clone();
-        self.rscs[rsc].merging = true;
+        self.rscs[rsc].being_merged = true;
         self.add_primaries(start, &mut table, 1.0);
         if start != rsc && !self.rules.colocations_are_inherited() {
             self.add_primaries(rsc, &mut table, 1.0);
         }
-        self.rscs[rsc].merging = false;
+        self.rscs[rsc].being_merged = false;
         table
     }
 
@@ -212,10 +212,10 @@ impl WorkingSet<'_> {
         for id in self.colocations_of(rsc, Side::Dependent) {
             let c = &self.colocations[id];
             let (primary, by) = (c.primary, factor * fraction(c.score));
-            if self.rscs[primary].merging {
+            if self.rscs[primary].being_merged {
                 continue;
             }
-            self.rscs[primary].merging = true;
+            self.rscs[primary].being_merged = true;
             let mut work = table.clone();
             let source = match self.rscs[primary].kind {
                 Kind::Group => self.rscs[primary]
@@ -232,7 +232,7 @@ impl WorkingSet<'_> {
                 self.add_primaries(source, &mut work, by);
                 *table = work;
             }
-            self.rscs[primary].merging = false;
+            self.rscs[primary].being_merged = false;
         }
     }
 }

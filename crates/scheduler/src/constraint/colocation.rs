@@ -19,7 +19,7 @@ struct ConstraintSettings<'c> {
 }
 
 impl WorkingSet<'_> {
-    pub(super) fn unpack_colocation(&mut self, c: &cib::Colocation) {
+    pub(super) fn expand_colocation(&mut self, c: &cib::Colocation) {
         let score = c.attrs.get("score").map_or(0, parse_score);
         let id = Text::from(c.attrs.id());
         let shared = ConstraintSettings {
@@ -67,7 +67,7 @@ impl WorkingSet<'_> {
         shared: ConstraintSettings<'_>,
     ) {
         let influence = shared.influence.unwrap_or(self.rscs[dependent].critical);
-        self.new_colocation(Colocation {
+        self.register_colocation(Colocation {
             id: Some(shared.id.clone()),
             attribute: shared.attribute.cloned(),
             score,

@@ -106,7 +106,7 @@ fn sets(constraint: &Constraint) -> &[ResourceSet] {
 }
 
 impl WorkingSet<'_> {
-    /// Unpacks a constraint, and explains why it has no effect.
+    /// Expands a constraint, and explains why it has no effect.
     fn explain_ineffective(&mut self, c: &Constraint) -> Option<Explanation> {
         if !self.is_in_force(c) {
             return Some(Explanation::transient(
@@ -125,7 +125,7 @@ impl WorkingSet<'_> {
         }
         let (locations, orderings) = (self.locations.len(), self.orderings.len());
         let colocations = self.colocations.len();
-        self.unpack_constraint(c);
+        self.expand_constraint(c);
         match c {
             Constraint::Location(l) => {
                 let made = self.locations[locations..].iter();
@@ -352,7 +352,7 @@ impl WorkingSet<'_> {
         // A resource that waits for an impossible promotion can't start, which is an effect.
         let waits = o
             .flags
-            .any(OrderFlags::RUNNABLE_LEFT | OrderFlags::ASYMMETRICAL);
+            .any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::ASYMMETRICAL);
         (lacks_role(task, *first) && !waits).then(|| self.role_unreachable(*first, Role::Promoted))
     }
 

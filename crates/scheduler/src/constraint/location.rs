@@ -14,7 +14,7 @@ use crate::rule::RuleContext;
 use crate::state::{Discovery, Location, Role, WorkingSet};
 
 impl WorkingSet<'_> {
-    pub(super) fn unpack_location(&mut self, l: &cib::Location) {
+    pub(super) fn expand_location(&mut self, l: &cib::Location) {
         if let Some(name) = l.attrs.get("rsc") {
             match self.tagged(name) {
                 Some(names) => {

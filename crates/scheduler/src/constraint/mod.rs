@@ -20,11 +20,11 @@ pub use ineffective::{IneffectiveConstraint, ineffective_constraints};
 pub use pattern::matches_pattern;
 
 impl WorkingSet<'_> {
-    /// Unpacks constraints in document order, which determines what is created first.
-    pub(crate) fn unpack_constraints(&mut self) {
+    /// Expands the constraints in document order, which determines what is created first.
+    pub(crate) fn expand_constraints(&mut self) {
         for c in &self.cib.constraints {
             if self.is_in_force(c) {
-                self.unpack_constraint(c);
+                self.expand_constraint(c);
             }
         }
         if self.rules.upgrades_to_schema_4() {
@@ -32,12 +32,12 @@ impl WorkingSet<'_> {
         }
     }
 
-    fn unpack_constraint(&mut self, c: &Constraint) {
+    fn expand_constraint(&mut self, c: &Constraint) {
         match c {
-            Constraint::Location(l) => self.unpack_location(l),
-            Constraint::Colocation(c) => self.unpack_colocation(c),
-            Constraint::Order(o) => self.unpack_order(o),
-            Constraint::Ticket(t) => self.unpack_ticket(t),
+            Constraint::Location(l) => self.expand_location(l),
+            Constraint::Colocation(c) => self.expand_colocation(c),
+            Constraint::Order(o) => self.expand_order(o),
+            Constraint::Ticket(t) => self.expand_ticket(t),
         }
     }
 

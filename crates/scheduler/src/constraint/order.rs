@@ -34,7 +34,7 @@ enum Symmetry {
 }
 
 impl WorkingSet<'_> {
-    pub(super) fn unpack_order(&mut self, o: &cib::Order) {
+    pub(super) fn expand_order(&mut self, o: &cib::Order) {
         let kind = kind_of(&o.attrs, None);
         let symmetrical = o
             .attrs
@@ -92,7 +92,7 @@ impl WorkingSet<'_> {
         let restarts = kind == OrderKind::Optional && self.rscs[then.0].restart_type;
         let mut flags = flags_of(kind, &first.1, symmetry);
         if restarts {
-            flags |= OrderFlags::IMPLIES_THEN;
+            flags |= OrderFlags::REQUIRES_THEN;
         }
         let needed = self.needed_instances(first.0, &o.attrs);
         if needed > 0 {
@@ -108,7 +108,7 @@ impl WorkingSet<'_> {
         {
             let mut flags = flags_of(kind, undo_first, Symmetry::Inverse);
             if restarts {
-                flags |= OrderFlags::IMPLIES_FIRST;
+                flags |= OrderFlags::REQUIRES_FIRST;
             }
             self.order_tasks(
                 then.0,
@@ -146,19 +146,19 @@ impl WorkingSet<'_> {
         needed: u32,
     ) {
         let met = self.pseudo_action(&format!("clone-one-or-more:{id}"));
-        self.actions[met].required_before = needed;
-        self.actions[met].requires_any = true;
+        self.actions[met].required_predecessors = needed;
+        self.actions[met].needs_only_some = true;
         for child in self.children(first.0) {
             self.record_order(
                 Endpoint::task(child, first.1.clone()),
                 Endpoint::Action(met),
-                OrderFlags::ONE_OR_MORE | OrderFlags::THEN_PRINTED,
+                OrderFlags::ONE_OR_MORE | OrderFlags::KEEPS_THEN_IN_GRAPH,
             );
         }
         self.record_order(
             Endpoint::Action(met),
             Endpoint::task(then.0, then.1.clone()),
-            flags | OrderFlags::RUNNABLE_LEFT,
+            flags | OrderFlags::NEEDS_RUNNABLE_FIRST,
         );
     }
 
@@ -275,19 +275,19 @@ impl WorkingSet<'_> {
         flags: OrderFlags,
     ) {
         let met = self.pseudo_action(&format!("one-or-more:{}", one.attrs.id()));
-        self.actions[met].requires_any = true;
+        self.actions[met].needs_only_some = true;
         for f in self.set_members(one) {
             self.record_order(
                 Endpoint::task(f, first.clone()),
                 Endpoint::Action(met),
-                OrderFlags::ONE_OR_MORE | OrderFlags::THEN_PRINTED,
+                OrderFlags::ONE_OR_MORE | OrderFlags::KEEPS_THEN_IN_GRAPH,
             );
         }
         for t in self.set_members(two) {
             self.record_order(
                 Endpoint::Action(met),
                 Endpoint::task(t, then.clone()),
-                flags | OrderFlags::RUNNABLE_LEFT,
+                flags | OrderFlags::NEEDS_RUNNABLE_FIRST,
             );
         }
     }
@@ -321,10 +321,10 @@ fn flags_of(kind: OrderKind, first: &str, symmetry: Symmetry) -> OrderFlags {
         (OrderKind::Serialize, _) => OrderFlags::SERIALIZE,
         (OrderKind::Mandatory, Symmetry::None) => OrderFlags::ASYMMETRICAL,
         (OrderKind::Mandatory, Symmetry::Forward) if matches!(first, "start" | "promote") => {
-            OrderFlags::IMPLIES_THEN | OrderFlags::RUNNABLE_LEFT
+            OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST
         }
-        (OrderKind::Mandatory, Symmetry::Forward) => OrderFlags::IMPLIES_THEN,
-        (OrderKind::Mandatory, Symmetry::Inverse) => OrderFlags::IMPLIES_FIRST,
+        (OrderKind::Mandatory, Symmetry::Forward) => OrderFlags::REQUIRES_THEN,
+        (OrderKind::Mandatory, Symmetry::Inverse) => OrderFlags::REQUIRES_FIRST,
     };
     OrderFlags::OPTIONAL | more
 }

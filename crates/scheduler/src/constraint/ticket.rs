@@ -9,7 +9,7 @@ use crate::reason::Cause;
 use crate::state::{LossPolicy, Role, TicketConstraint, TicketState, WorkingSet};
 
 impl WorkingSet<'_> {
-    pub(super) fn unpack_ticket(&mut self, t: &cib::Ticket) {
+    pub(super) fn expand_ticket(&mut self, t: &cib::Ticket) {
         let Some(ticket) = t.attrs.text("ticket").cloned() else {
             return;
         };

@@ -172,7 +172,7 @@ impl WorkingSet<'_> {
         let mut places: BTreeMap<ActionId, usize> = BTreeMap::new();
         for id in self.actions.ids().collect::<Vec<_>>() {
             if self.is_executed(id) {
-                self.actions[id].dumped = true;
+                self.actions[id].in_graph = true;
                 places.insert(id, places.len());
             }
         }
@@ -199,7 +199,7 @@ impl WorkingSet<'_> {
             }
             for place in 0..self.actions[id].before.len() {
                 let wait = self.actions[id].before[place];
-                if wait.flags == OrderFlags::LOAD
+                if wait.flags == OrderFlags::FREES_CAPACITY
                     && self.ordering_applies(wait.action, wait.flags, id)
                     && self.waits_for(wait.action, id)
                 {
@@ -225,7 +225,7 @@ impl WorkingSet<'_> {
     /// Returns true if an action is carried out: it must be required and runnable.
     fn is_executed(&self, id: ActionId) -> bool {
         let a = &self.actions[id];
-        if !a.runnable || a.optional && !a.print_always {
+        if !a.runnable || a.optional && !a.always_in_graph {
             return false;
         }
         if let Some(rsc) = a.rsc {
@@ -272,16 +272,17 @@ impl WorkingSet<'_> {
     /// Returns true if an action waits for another one, given all orderings between the two.
     fn ordering_applies(&self, first: ActionId, flags: OrderFlags, then: ActionId) -> bool {
         let (f, t) = (&self.actions[first], &self.actions[then]);
-        if flags == OrderFlags::NONE || f.optional && !f.print_always {
+        if flags == OrderFlags::NONE || f.optional && !f.always_in_graph {
             return false;
         }
-        let only_sequence =
-            OrderFlags::OPTIONAL | OrderFlags::FIRST_PRINTED | OrderFlags::THEN_PRINTED;
-        let dispensable = OrderFlags::ONE_OR_MORE | OrderFlags::IMPLIES_FIRST_MIGRATABLE;
+        let only_sequence = OrderFlags::OPTIONAL
+            | OrderFlags::KEEPS_FIRST_IN_GRAPH
+            | OrderFlags::KEEPS_THEN_IN_GRAPH;
+        let dispensable = OrderFlags::ONE_OR_MORE | OrderFlags::MIGRATION_REQUIRES_FIRST;
         if !f.runnable && (flags & !only_sequence == OrderFlags::NONE || flags.any(dispensable)) {
             return false;
         }
-        if f.migrate_runnable {
+        if f.may_migrate {
             let stops = flags == OrderFlags::OPTIONAL && f.is("stop");
             if stops || flags.has(OrderFlags::UNLESS_FIRST_MIGRATES) {
                 return false;
@@ -296,7 +297,7 @@ impl WorkingSet<'_> {
             return false;
         }
         match flags {
-            OrderFlags::LOAD => {
+            OrderFlags::FREES_CAPACITY => {
                 // Capacity is needed where the resource will run.
                 let node = match t.rsc.filter(|_| t.is("migrate_to")) {
                     Some(rsc) => self.rscs[rsc].assigned,

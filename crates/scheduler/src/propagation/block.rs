@@ -25,9 +25,12 @@ impl WorkingSet<'_> {
     /// If the action is a start or promotion that can't run, returns the mandatory dependents of its resource.
     pub(super) fn dependents_to_block(&self, id: ActionId) -> Vec<Block> {
         let mut blocks = Vec::new();
-        let a = &self.actions[id];
-        let (starts, promotes) = (a.is("start"), a.is("promote"));
-        let Some(rsc) = a.rsc.filter(|_| !a.runnable && (starts || promotes)) else {
+        let action = &self.actions[id];
+        let (starts, promotes) = (action.is("start"), action.is("promote"));
+        let Some(rsc) = action
+            .rsc
+            .filter(|_| !action.runnable && (starts || promotes))
+        else {
             return blocks;
         };
         let task = if starts { "start" } else { "promote" };
@@ -37,21 +40,22 @@ impl WorkingSet<'_> {
             self.first_action(*part, task, None)
                 .is_some_and(|found| !self.actions[found].runnable)
         };
-        let r = &self.rscs[whole];
-        let spared = r.kind == Kind::Group && !self.rules.blocked_groups_block_dependents();
+        let primary = &self.rscs[whole];
+        let spared = primary.kind == Kind::Group && !self.rules.blocked_groups_block_dependents();
         let dependents = self.colocations_of(whole, Side::Primary);
-        if spared || dependents.is_empty() || !r.children.iter().all(unable) {
+        if spared || dependents.is_empty() || !primary.children.iter().all(unable) {
             return blocks;
         }
-        for c in dependents {
-            let c = &self.colocations[c];
-            if c.score < INFINITY || promotes && c.primary_role != Role::Promoted {
+        for colocation in dependents {
+            let colocation = &self.colocations[colocation];
+            if colocation.score < INFINITY || promotes && colocation.primary_role != Role::Promoted
+            {
                 continue;
             }
-            let wanted = c.dependent_role;
+            let wanted = colocation.dependent_role;
             blocks.push(Block {
                 primary: rsc,
-                rsc: c.dependent,
+                rsc: colocation.dependent,
                 task: if wanted == Role::Promoted {
                     "promote"
                 } else {
@@ -68,8 +72,8 @@ impl WorkingSet<'_> {
             steps.push(Step::Block(Block { rsc, ..*block }));
         }
         for &action in &self.rscs[block.rsc].actions {
-            let a = &self.actions[action];
-            if a.is(block.task) && a.notify.is_none() {
+            let candidate = &self.actions[action];
+            if candidate.is(block.task) && candidate.notify.is_none() {
                 steps.push(Step::BlockAction(*block, action));
             }
         }

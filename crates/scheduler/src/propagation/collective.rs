@@ -3,7 +3,6 @@
 //! The flags of such an action are derived from those of the members or instances, and an ordering's effect on it is passed down to them.
 //! Interleaved clones are ordered instance by instance instead.
 
-use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
 use super::effect::Effect;
@@ -18,7 +17,7 @@ impl WorkingSet<'_> {
             return self.own_flags(id);
         };
         let flags = self.flags(id, None);
-        if node.is_none() || !self.clone_like(rsc) {
+        if node.is_none() || self.clone_of(rsc).is_none() {
             return flags;
         }
         let on_node = self.flags(id, node);
@@ -28,23 +27,11 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true for a clone, or anything within one.
-    fn clone_like(&self, rsc: RscId) -> bool {
-        let mut at = Some(rsc);
-        while let Some(r) = at {
-            if self.rscs[r].kind == Kind::Clone {
-                return true;
-            }
-            at = self.rscs[r].parent;
-        }
-        false
-    }
-
     pub(super) fn own_flags(&self, id: ActionId) -> Flags {
-        let a = &self.actions[id];
+        let action = &self.actions[id];
         Flags {
-            optional: a.optional,
-            runnable: a.runnable,
+            optional: action.optional,
+            runnable: action.runnable,
         }
     }
 
@@ -87,17 +74,17 @@ impl WorkingSet<'_> {
         if self.actions[id].notify.is_some() {
             return self.own_flags(id);
         }
-        let whole: Cow<'static, str> = self.actions[id].task.clone();
-        let part = task::of_instance(&whole).to_owned_task();
+        let whole = self.actions[id].task.clone();
+        let part = task::from_name(task::of_instance(&whole));
         for member in self.children(group) {
             match self.first_action(member, &part, node) {
-                Some(a) => {
-                    let m = self.flags(a, node);
-                    if flags.optional && !m.optional {
+                Some(action) => {
+                    let member_flags = self.flags(action, node);
+                    if flags.optional && !member_flags.optional {
                         flags.optional = false;
                         self.actions[id].optional = false;
                     }
-                    if part != whole && flags.runnable && !m.runnable {
+                    if part != whole && flags.runnable && !member_flags.runnable {
                         flags.runnable = false;
                         self.actions[id].runnable = false;
                     }
@@ -121,14 +108,18 @@ impl WorkingSet<'_> {
             runnable: true,
         };
         let mut any_runnable = false;
-        let a = &self.actions[id];
+        let action = &self.actions[id];
         // A notification is about the task in its key.
-        let whole = a.notify.as_ref().map_or(&a.task, |key| &key.of).clone();
+        let whole = action
+            .notify
+            .as_ref()
+            .map_or(&action.task, |key| &key.of)
+            .clone();
         let primitives = instances
             .first()
-            .is_none_or(|i| self.rscs[*i].is_primitive());
+            .is_none_or(|first| self.rscs[*first].is_primitive());
         let part = if primitives {
-            task::of_instance(&whole).to_owned_task()
+            task::from_name(task::of_instance(&whole))
         } else {
             whole
         };
@@ -138,15 +129,15 @@ impl WorkingSet<'_> {
             } else {
                 None
             };
-            let Some(a) = self.first_action(instance, &part, at) else {
+            let Some(action) = self.first_action(instance, &part, at) else {
                 continue;
             };
-            let m = self.flags(a, node);
-            if flags.optional && !m.optional {
+            let instance_flags = self.flags(action, node);
+            if flags.optional && !instance_flags.optional {
                 flags.optional = false;
                 self.actions[id].optional = false;
             }
-            any_runnable |= m.runnable;
+            any_runnable |= instance_flags.runnable;
         }
         if !any_runnable {
             flags.runnable = false;
@@ -161,7 +152,7 @@ impl WorkingSet<'_> {
         let mut changed = self.update_pair(effect, next);
         let Some(group) = self.actions[effect.then]
             .rsc
-            .filter(|r| self.rscs[*r].kind == Kind::Group)
+            .filter(|rsc| self.rscs[*rsc].kind == Kind::Group)
         else {
             return changed;
         };
@@ -194,7 +185,7 @@ impl WorkingSet<'_> {
         let mut changed = self.update_pair(effect, next);
         let Some(whole) = self.actions[effect.then]
             .rsc
-            .filter(|r| self.rscs[*r].is_collective())
+            .filter(|rsc| self.rscs[*rsc].is_collective())
         else {
             return changed;
         };
@@ -212,14 +203,18 @@ impl WorkingSet<'_> {
 
     /// Returns true if both are clones and the dependent one has `interleave` set: they are then ordered instance by instance.
     fn interleaves(&self, first: ActionId, then: ActionId) -> bool {
-        let (Some(f), Some(t)) = (self.actions[first].rsc, self.actions[then].rsc) else {
+        let (Some(first_rsc), Some(then_rsc)) = (self.actions[first].rsc, self.actions[then].rsc)
+        else {
             return false;
         };
-        if f == t || !self.rscs[f].is_collective() || !self.rscs[t].is_collective() {
+        if first_rsc == then_rsc
+            || !self.rscs[first_rsc].is_collective()
+            || !self.rscs[then_rsc].is_collective()
+        {
             return false;
         }
         let down = matches!(&*self.actions[then].task, "stop" | "demote");
-        let decides = if down { f } else { t };
+        let decides = if down { first_rsc } else { then_rsc };
         crate::cib::value::is_true(self.rscs[decides].meta("interleave"))
     }
 
@@ -233,7 +228,7 @@ impl WorkingSet<'_> {
             ..
         } = effect;
         let mut changed = Changed::default();
-        let (f, t) = (
+        let (first_clone, then_clone) = (
             self.actions[first].rsc.expect("of a clone"),
             self.actions[then].rsc.expect("of a clone"),
         );
@@ -242,32 +237,33 @@ impl WorkingSet<'_> {
             None => self.actions[first].task.clone(),
         };
         let current = matches!(&*first_task, "stopped" | "demoted");
-        let part = task::of_instance(&first_task).to_owned_task();
+        let part = task::from_name(task::of_instance(&first_task));
         let then_task = self.actions[then].task.clone();
-        for instance in self.instances(t) {
-            let Some(partner) = self.compatible_instance(instance, f, Role::Unknown, current)
+        for instance in self.instances(then_clone) {
+            let Some(partner) =
+                self.compatible_instance(instance, first_clone, Role::Unknown, current)
             else {
                 if !current
-                    && order_flags.any(OrderFlags::RUNNABLE_LEFT | OrderFlags::IMPLIES_THEN)
+                    && order_flags.any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::REQUIRES_THEN)
                     && self.unassign_instance(instance)
                 {
                     changed.then = true;
                 }
                 continue;
             };
-            let a = self.interleaved_action(partner, f, &part, node);
-            let b = self.interleaved_action(instance, t, &then_task, node);
-            let (Some(a), Some(b)) = (a, b) else {
+            let partner_action = self.interleaved_action(partner, first_clone, &part, node);
+            let own_action = self.interleaved_action(instance, then_clone, &then_task, node);
+            let (Some(partner_action), Some(own_action)) = (partner_action, own_action) else {
                 continue;
             };
-            if self.order_actions(a, b, order_flags) {
+            if self.order_actions(partner_action, own_action, order_flags) {
                 changed.first = true;
                 changed.then = true;
             }
             let step = Effect {
-                first: a,
-                then: b,
-                flags: self.flags(a, node),
+                first: partner_action,
+                then: own_action,
+                flags: self.flags(partner_action, node),
                 ..effect
             };
             // Like Pacemaker, don't revisit the partner's action if it changes here. A live migration that is already planned thus stays
@@ -289,7 +285,7 @@ impl WorkingSet<'_> {
             let replica = self.rscs[whole]
                 .replicas
                 .iter()
-                .find(|r| r.container == instance)?;
+                .find(|replica| replica.container == instance)?;
             return self.first_action(replica.child?, wanted, node);
         }
         self.first_action(instance, wanted, node)
@@ -297,22 +293,10 @@ impl WorkingSet<'_> {
 
     /// Unassigns an instance that has no partner on its node. Returns true if that is a change.
     fn unassign_instance(&mut self, instance: RscId) -> bool {
-        let was = self.location(instance, false);
-        if was.is_none() {
+        if self.location(instance, false).is_none() {
             return false;
         }
         self.assign_to(instance, None);
         true
-    }
-}
-
-/// Converts a borrowed name to a task.
-trait ToOwnedTask {
-    fn to_owned_task(self) -> Cow<'static, str>;
-}
-
-impl ToOwnedTask for &str {
-    fn to_owned_task(self) -> Cow<'static, str> {
-        task::from_name(self)
     }
 }

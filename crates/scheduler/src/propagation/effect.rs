@@ -34,9 +34,9 @@ impl WorkingSet<'_> {
         let mut changed = Changed::default();
         let mut order_flags = self.actions[then].before[index].flags;
         let mut node = self.actions[then].node;
-        if order_flags.has(OrderFlags::IMPLIES_THEN_ON_NODE) {
+        if order_flags.has(OrderFlags::REQUIRES_THEN_ON_NODE) {
             order_flags =
-                (order_flags & !OrderFlags::IMPLIES_THEN_ON_NODE) | OrderFlags::IMPLIES_THEN;
+                (order_flags & !OrderFlags::REQUIRES_THEN_ON_NODE) | OrderFlags::REQUIRES_THEN;
             node = self.actions[first].node;
         }
         let effect = |kind| Effect {
@@ -48,9 +48,9 @@ impl WorkingSet<'_> {
         };
         let of_rsc = self.actions[then].rsc.is_some();
         let first_of_rsc = self.actions[first].rsc.is_some();
-        if order_flags.has(OrderFlags::IMPLIES_THEN) {
+        if order_flags.has(OrderFlags::REQUIRES_THEN) {
             if of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::IMPLIES_THEN), next));
+                changed.merge(self.update_then(effect(OrderFlags::REQUIRES_THEN), next));
             } else if !first_flags.optional && self.actions[then].optional {
                 self.actions[then].optional = false;
                 changed.then = true;
@@ -59,22 +59,22 @@ impl WorkingSet<'_> {
         if order_flags.has(OrderFlags::RESTART) && of_rsc {
             changed.merge(self.update_then(effect(OrderFlags::RESTART), next));
         }
-        if order_flags.has(OrderFlags::IMPLIES_FIRST) {
+        if order_flags.has(OrderFlags::REQUIRES_FIRST) {
             if first_of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::IMPLIES_FIRST), next));
+                changed.merge(self.update_then(effect(OrderFlags::REQUIRES_FIRST), next));
             } else if !first_flags.optional && self.actions[first].runnable {
                 self.actions[first].runnable = false;
                 changed.first = true;
             }
         }
-        if order_flags.has(OrderFlags::PROMOTED_IMPLIES_FIRST) && of_rsc {
-            changed.merge(self.update_then(effect(OrderFlags::PROMOTED_IMPLIES_FIRST), next));
+        if order_flags.has(OrderFlags::PROMOTED_REQUIRES_FIRST) && of_rsc {
+            changed.merge(self.update_then(effect(OrderFlags::PROMOTED_REQUIRES_FIRST), next));
         }
         if order_flags.has(OrderFlags::ONE_OR_MORE) {
             changed.merge(self.count_runnable(effect(OrderFlags::ONE_OR_MORE), next));
         }
         changed.merge(self.runnable_effects(effect(order_flags), index, next));
-        self.print_effects(first, then, first_flags, then_flags, order_flags);
+        self.keep_in_graph(first, then, first_flags, then_flags, order_flags);
         changed.then |= self.blocked_stop(first, then, order_flags);
         changed
     }
@@ -86,10 +86,10 @@ impl WorkingSet<'_> {
             return self.update_then(effect, next);
         }
         if effect.flags.runnable {
-            let a = &mut self.actions[effect.then];
-            a.runnable_before += 1;
-            if a.runnable_before >= a.required_before && !a.runnable {
-                a.runnable = true;
+            let then = &mut self.actions[effect.then];
+            then.runnable_predecessors += 1;
+            if then.runnable_predecessors >= then.required_predecessors && !then.runnable {
+                then.runnable = true;
                 changed.then = true;
             }
         }
@@ -105,24 +105,24 @@ impl WorkingSet<'_> {
         if order_flags.has(OrderFlags::PROBE) && of_rsc {
             let active = self.actions[first]
                 .rsc
-                .is_some_and(|r| !self.rscs[r].running_on.is_empty());
+                .is_some_and(|rsc| !self.rscs[rsc].running_on.is_empty());
             if !all.flags.runnable && active {
                 self.actions[then].before[index].flags = OrderFlags::NONE;
                 return changed;
             }
-            changed.merge(self.update_then(effect(OrderFlags::RUNNABLE_LEFT), next));
+            changed.merge(self.update_then(effect(OrderFlags::NEEDS_RUNNABLE_FIRST), next));
         }
-        if order_flags.has(OrderFlags::RUNNABLE_LEFT) {
+        if order_flags.has(OrderFlags::NEEDS_RUNNABLE_FIRST) {
             if of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::RUNNABLE_LEFT), next));
+                changed.merge(self.update_then(effect(OrderFlags::NEEDS_RUNNABLE_FIRST), next));
             } else if !all.flags.runnable && self.actions[then].runnable {
                 self.actions[then].runnable = false;
                 changed.then = true;
             }
         }
         for kind in [
-            OrderFlags::IMPLIES_FIRST_MIGRATABLE,
-            OrderFlags::PSEUDO_LEFT,
+            OrderFlags::MIGRATION_REQUIRES_FIRST,
+            OrderFlags::PSEUDO_IF_FIRST_RUNS,
             OrderFlags::OPTIONAL,
             OrderFlags::ASYMMETRICAL,
         ] {
@@ -133,8 +133,8 @@ impl WorkingSet<'_> {
         changed
     }
 
-    /// Keeps an optional action in the graph if the other action is required and the ordering has a `*_PRINTED` flag.
-    fn print_effects(
+    /// Keeps an optional action in the graph if the other action is required and the ordering has a `KEEPS_*` flag.
+    fn keep_in_graph(
         &mut self,
         first: ActionId,
         then: ActionId,
@@ -143,30 +143,30 @@ impl WorkingSet<'_> {
         order_flags: OrderFlags,
     ) {
         if self.actions[first].runnable
-            && order_flags.has(OrderFlags::THEN_PRINTED)
+            && order_flags.has(OrderFlags::KEEPS_THEN_IN_GRAPH)
             && !first_flags.optional
         {
-            self.actions[then].print_always = true;
+            self.actions[then].always_in_graph = true;
         }
-        if order_flags.has(OrderFlags::FIRST_PRINTED) && !then_flags.optional {
-            self.actions[first].print_always = true;
+        if order_flags.has(OrderFlags::KEEPS_FIRST_IN_GRAPH) && !then_flags.optional {
+            self.actions[first].always_in_graph = true;
         }
     }
 
     /// Makes an action unrunnable if it depends on a stop that is blocked.
     fn blocked_stop(&mut self, first: ActionId, then: ActionId, order_flags: OrderFlags) -> bool {
-        let a = &self.actions[first];
-        let Some(rsc) = a.rsc else {
+        let stop = &self.actions[first];
+        let Some(rsc) = stop.rsc else {
             return false;
         };
-        let r = &self.rscs[rsc];
+        let resource = &self.rscs[rsc];
         let relevant = order_flags
-            .any(OrderFlags::IMPLIES_THEN | OrderFlags::IMPLIES_FIRST | OrderFlags::RESTART);
+            .any(OrderFlags::REQUIRES_THEN | OrderFlags::REQUIRES_FIRST | OrderFlags::RESTART);
         if relevant
-            && !r.managed
-            && r.blocked
-            && !a.runnable
-            && a.is("stop")
+            && !resource.managed
+            && resource.blocked
+            && !stop.runnable
+            && stop.is("stop")
             && self.actions[then].runnable
         {
             self.actions[then].runnable = false;
@@ -180,7 +180,7 @@ impl WorkingSet<'_> {
 
     /// Applies an effect according to the kind of the affected resource.
     pub(super) fn update_then(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
-        let acting = if effect.kind == OrderFlags::IMPLIES_FIRST {
+        let acting = if effect.kind == OrderFlags::REQUIRES_FIRST {
             effect.first
         } else {
             effect.then
@@ -205,38 +205,38 @@ impl WorkingSet<'_> {
         let before = (self.state_of(first), self.state_of(then));
         match kind {
             OrderFlags::ASYMMETRICAL => self.apply_asymmetric(first, then),
-            OrderFlags::IMPLIES_FIRST if !self.actions[then].optional => {
+            OrderFlags::REQUIRES_FIRST if !self.actions[then].optional => {
                 if !flags.optional {
                     self.require(first, then);
                 }
-                if !self.actions[then].migrate_runnable {
+                if !self.actions[then].may_migrate {
                     self.clear_migrate(first, then);
                 }
             }
-            OrderFlags::PROMOTED_IMPLIES_FIRST => {
+            OrderFlags::PROMOTED_REQUIRES_FIRST => {
                 let promoted = self.actions[then]
                     .rsc
-                    .is_some_and(|r| self.rscs[r].role == Role::Promoted);
+                    .is_some_and(|rsc| self.rscs[rsc].role == Role::Promoted);
                 if promoted && !self.actions[then].optional {
                     self.require(first, then);
-                    if !self.actions[then].migrate_runnable {
+                    if !self.actions[then].may_migrate {
                         self.clear_migrate(first, then);
                     }
                 }
             }
-            OrderFlags::IMPLIES_FIRST_MIGRATABLE => self.migrate_with(first, then),
-            OrderFlags::PSEUDO_LEFT if !self.actions[first].runnable => {
+            OrderFlags::MIGRATION_REQUIRES_FIRST => self.migrate_with(first, then),
+            OrderFlags::PSEUDO_IF_FIRST_RUNS if !self.actions[first].runnable => {
                 self.clear_migrate(then, first);
                 self.actions[then].pseudo = false;
             }
-            OrderFlags::RUNNABLE_LEFT if self.actions[then].runnable && !flags.runnable => {
+            OrderFlags::NEEDS_RUNNABLE_FIRST if self.actions[then].runnable && !flags.runnable => {
                 self.forbid(then, first);
                 self.clear_migrate(then, first);
             }
-            OrderFlags::IMPLIES_THEN
+            OrderFlags::REQUIRES_THEN
                 if self.actions[then].optional
                     && !flags.optional
-                    && !self.actions[first].migrate_runnable =>
+                    && !self.actions[first].may_migrate =>
             {
                 self.require(then, first);
             }
@@ -250,7 +250,7 @@ impl WorkingSet<'_> {
         if changed.then
             && self.actions[then]
                 .rsc
-                .is_some_and(|r| self.rscs[r].parent.is_some())
+                .is_some_and(|rsc| self.rscs[rsc].parent.is_some())
         {
             next.push(then);
         }
@@ -258,8 +258,13 @@ impl WorkingSet<'_> {
     }
 
     fn state_of(&self, id: ActionId) -> [bool; 4] {
-        let a = &self.actions[id];
-        [a.optional, a.runnable, a.migrate_runnable, a.pseudo]
+        let action = &self.actions[id];
+        [
+            action.optional,
+            action.runnable,
+            action.may_migrate,
+            action.pseudo,
+        ]
     }
 
     /// Records that the action `cause` has changed the action `id`, unless `id` already has a reason.
@@ -299,8 +304,8 @@ impl WorkingSet<'_> {
 
     /// Rules out that the action `id` is part of a live migration, because of `cause`.
     fn clear_migrate(&mut self, id: ActionId, cause: ActionId) {
-        if self.actions[id].migrate_runnable {
-            self.actions[id].migrate_runnable = false;
+        if self.actions[id].may_migrate {
+            self.actions[id].may_migrate = false;
             self.record_cause(id, "unmigrateable", cause);
         }
     }
@@ -314,15 +319,15 @@ impl WorkingSet<'_> {
         if self.actions[first].runnable {
             return;
         }
-        let t = &self.actions[then];
-        if t.optional {
+        let later = &self.actions[then];
+        if later.optional {
             let role = self.role(rsc, true);
-            if role == Role::Stopped && t.is("stop") {
+            if role == Role::Stopped && later.is("stop") {
                 return;
             }
-            if role >= Role::Started && t.is("start") && t.node.is_some() {
+            if role >= Role::Started && later.is("start") && later.node.is_some() {
                 let running = &self.rscs[rsc].running_on;
-                if running.len() == 1 && running.first().copied() == t.node {
+                if running.len() == 1 && running.first().copied() == later.node {
                     return;
                 }
             }
@@ -333,11 +338,11 @@ impl WorkingSet<'_> {
 
     /// Ties a step of a live migration to the next: `first` can only run if `then` can be part of the migration.
     fn migrate_with(&mut self, first: ActionId, then: ActionId) {
-        let t = &self.actions[then];
-        let (runnable, required) = (t.runnable, !t.optional);
+        let later = &self.actions[then];
+        let (runnable, required) = (later.runnable, !later.optional);
         if !runnable {
             self.forbid(first, then);
-        } else if !t.migrate_runnable {
+        } else if !later.may_migrate {
             self.forbid_because(first, self.rules.cannot_migrate(), then);
         }
         if required {
@@ -347,25 +352,25 @@ impl WorkingSet<'_> {
 
     /// Applies a restart: the stop and start of one resource, or of two that depend on each other.
     fn restart(&mut self, first: ActionId, then: ActionId) {
-        let (f, t) = (&self.actions[first], &self.actions[then]);
-        let same = f.rsc == t.rsc;
-        let managed = t.rsc.is_some_and(|r| self.rscs[r].managed);
-        let required = !t.optional;
-        let cannot = !t.runnable && managed && same;
-        if !required && !cannot {
+        let (earlier, later) = (&self.actions[first], &self.actions[then]);
+        let same = earlier.rsc == later.rsc;
+        let managed = later.rsc.is_some_and(|rsc| self.rscs[rsc].managed);
+        let required = !later.optional;
+        let cannot_start = !later.runnable && managed && same;
+        if !required && !cannot_start {
             return;
         }
-        if f.runnable {
+        if earlier.runnable {
             self.require(first, then);
         }
         if !self.actions[then].optional {
             self.require(first, then);
         }
-        if !self.actions[then].migrate_runnable {
+        if !self.actions[then].may_migrate {
             self.clear_migrate(first, then);
         }
-        let f = &self.actions[first];
-        if !f.optional && !f.runnable {
+        let earlier = &self.actions[first];
+        if !earlier.optional && !earlier.runnable {
             self.forbid(then, first);
         }
     }

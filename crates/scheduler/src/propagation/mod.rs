@@ -52,7 +52,7 @@ struct Visit {
     /// True if an ordering has changed the action during this visit.
     changed: bool,
     /// The action's flags before the visit.
-    was: Flags,
+    flags_before: Flags,
 }
 
 /// An item on the stack of pending work.
@@ -110,19 +110,19 @@ impl WorkingSet<'_> {
     }
 
     fn begin(&mut self, then: ActionId) -> Visit {
-        let was = self.own_flags(then);
-        let a = &mut self.actions[then];
-        if a.requires_any {
+        let flags_before = self.own_flags(then);
+        let action = &mut self.actions[then];
+        if action.needs_only_some {
             // This action only needs some of its predecessors, so count the runnable ones anew.
-            a.runnable_before = 0;
-            a.required_before = a.required_before.max(1);
-            a.runnable = false;
+            action.runnable_predecessors = 0;
+            action.required_predecessors = action.required_predecessors.max(1);
+            action.runnable = false;
         }
         Visit {
             then,
-            left: a.before.len(),
+            left: action.before.len(),
             changed: false,
-            was,
+            flags_before,
         }
     }
 
@@ -138,15 +138,20 @@ impl WorkingSet<'_> {
 
     /// Completes a visit. If the action has changed, everything that waits for it is visited again.
     fn end(&mut self, visit: &Visit, steps: &mut Vec<Step>) {
-        let is = self.own_flags(visit.then);
-        let any = self.actions[visit.then].requires_any;
-        if !(if any { is != visit.was } else { visit.changed }) {
+        let flags_now = self.own_flags(visit.then);
+        // `begin` has reset such an action, so a change during the visit may only have restored it.
+        let has_changed = if self.actions[visit.then].needs_only_some {
+            flags_now != visit.flags_before
+        } else {
+            visit.changed
+        };
+        if !has_changed {
             return;
         }
         let mut next = Vec::new();
         self.revisit(visit.then, &mut next);
         steps.extend(next.into_iter().rev().map(Step::Begin));
-        if visit.was.runnable && !is.runnable {
+        if visit.flags_before.runnable && !flags_now.runnable {
             let blocks = self.dependents_to_block(visit.then);
             steps.extend(blocks.into_iter().rev().map(Step::Block));
         }
@@ -160,10 +165,12 @@ impl WorkingSet<'_> {
 
     /// Returns the node of an action. For the start of a group, which has none itself, returns the node to which the group is assigned.
     fn place_of(&self, id: ActionId) -> Option<NodeId> {
-        let a = &self.actions[id];
-        match a.rsc {
-            Some(r) if self.rscs[r].kind == Kind::Group && a.is("start") => self.location(r, false),
-            _ => a.node,
+        let action = &self.actions[id];
+        match action.rsc {
+            Some(rsc) if self.rscs[rsc].kind == Kind::Group && action.is("start") => {
+                self.location(rsc, false)
+            }
+            _ => action.node,
         }
     }
 
@@ -193,26 +200,26 @@ impl WorkingSet<'_> {
             && !self.actions[then].optional
         {
             self.actions[wait.action].optional = true;
-            if let Some(r) = first_rsc.filter(|_| self.actions[wait.action].is("reload-agent")) {
-                self.rscs[r].reload = false;
+            if let Some(rsc) = first_rsc.filter(|_| self.actions[wait.action].is("reload-agent")) {
+                self.rscs[rsc].reload = false;
             }
         }
         let mut first = wait.action;
-        if let (Some(f), Some(t)) = (first_rsc, then_rsc)
-            && f != t
-            && !self.is_inside(t, f)
+        if let (Some(first_rsc), Some(then_rsc)) = (first_rsc, then_rsc)
+            && first_rsc != then_rsc
+            && !self.is_inside(then_rsc, first_rsc)
         {
             first = self.expand_first(first);
         }
         // The first action belongs to a group or clone, so wait for its completion instead, and disable the original ordering.
         if first != wait.action {
-            let new = self.order_actions(first, then, wait.flags);
-            if new {
+            let is_new = self.order_actions(first, then, wait.flags);
+            if is_new {
                 self.actions[then].before[index].flags = OrderFlags::NONE;
             }
             return Changed {
                 first: false,
-                then: new,
+                then: is_new,
             };
         }
         let first_flags = self.flags_for_order(first, then_node);

@@ -67,25 +67,25 @@ pub(crate) struct Action {
     /// True if the action executes nothing, and only serves for ordering.
     pub(crate) pseudo: bool,
     /// True if the action goes into the graph even if it is optional.
-    pub(crate) print_always: bool,
+    pub(crate) always_in_graph: bool,
     /// True if the action can be part of a live migration.
-    pub(crate) migrate_runnable: bool,
-    /// True if the action only needs `required_before` of its predecessors to be runnable, not all of them.
-    pub(crate) requires_any: bool,
+    pub(crate) may_migrate: bool,
+    /// True if the action only needs `required_predecessors` of its predecessors to be runnable, not all of them.
+    pub(crate) needs_only_some: bool,
     /// True if this recurring action must be started anew, although it is already running.
     pub(crate) reschedule: bool,
     /// True for the stop that cleans up the source of a finished live migration.
-    pub(crate) dangle: bool,
+    pub(crate) cleans_up_migration: bool,
     /// True if the controller executes the action itself, so that its node needn't be online.
     pub(crate) on_dc: bool,
     /// The expected exit code of a monitor, if it is not "running".
     pub(crate) expects: Option<i32>,
     /// For a `cancel`, the task and interval (in milliseconds) of the operation to stop.
     pub(crate) cancel: Option<(Task, u32)>,
-    /// With `requires_any`, the number of predecessors that must be runnable.
-    pub(crate) required_before: u32,
-    /// With `requires_any`, the number of runnable predecessors counted so far.
-    pub(crate) runnable_before: u32,
+    /// With `needs_only_some`, the number of predecessors that must be runnable.
+    pub(crate) required_predecessors: u32,
+    /// With `needs_only_some`, the number of runnable predecessors counted so far.
+    pub(crate) runnable_predecessors: u32,
     /// For a fencing action, the method: `reboot`, `off` or `on`.
     pub(crate) fence_how: Option<String>,
     /// The actions that must come before this one.
@@ -93,7 +93,7 @@ pub(crate) struct Action {
     /// The actions that wait for this one.
     pub(crate) after: Vec<ActionId>,
     /// True once the action has been put into the graph.
-    pub(crate) dumped: bool,
+    pub(crate) in_graph: bool,
 }
 
 impl Action {

@@ -20,7 +20,7 @@ use crate::cib::{self, Attrs, INFINITY, Primitive, Text};
 const OWN_REPLICA: i32 = 500;
 
 impl<'a> WorkingSet<'a> {
-    pub(super) fn unpack_bundle(&mut self, b: &'a cib::Bundle) -> RscId {
+    pub(super) fn read_bundle(&mut self, b: &'a cib::Bundle) -> RscId {
         let layout = Layout::new(b);
         let id = b.attrs.id();
         let bundle = self.init_resource(
@@ -40,9 +40,9 @@ impl<'a> WorkingSet<'a> {
             .primitive
             .as_ref()
             .filter(|_| layout.filled)
-            .map(|p| self.unpack_contained(bundle, p, &layout));
+            .map(|p| self.read_contained(bundle, p, &layout));
         for number in 0..layout.replicas {
-            self.unpack_replica(bundle, child, number, &layout);
+            self.read_replica(bundle, child, number, &layout);
         }
         self.rscs[bundle].children.extend(child);
         self.rscs[bundle].unique = layout.per_host > 1;
@@ -51,7 +51,7 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Creates a clone of the resource inside, with an instance per replica.
-    fn unpack_contained(&mut self, bundle: RscId, p: &'a Primitive, layout: &Layout<'_>) -> RscId {
+    fn read_contained(&mut self, bundle: RscId, p: &'a Primitive, layout: &Layout<'_>) -> RscId {
         let promotable = layout.promoted_max > 0;
         let kind = if promotable { "master" } else { "clone" };
         let id = format!("{}-{kind}", self.rscs[bundle].id);
@@ -81,7 +81,7 @@ impl<'a> WorkingSet<'a> {
             } else {
                 Definition::Configured(p)
             };
-            let instance = self.unpack_primitive(def, p.attrs.id(), Some(clone), Some(number));
+            let instance = self.read_primitive(def, p.attrs.id(), Some(clone), Some(number));
             self.rscs[clone].children.push(instance);
         }
         if let Some(data) = &mut self.rscs[clone].clone {
@@ -90,17 +90,17 @@ impl<'a> WorkingSet<'a> {
         clone
     }
 
-    fn unpack_replica(
+    fn read_replica(
         &mut self,
         bundle: RscId,
         clone: Option<RscId>,
         number: u32,
         layout: &Layout<'_>,
     ) {
-        let container = self.unpack_part(bundle, layout.container(number));
+        let container = self.read_part(bundle, layout.container(number));
         let ip = layout
             .address(number)
-            .map(|address| self.unpack_part(bundle, address));
+            .map(|address| self.read_part(bundle, address));
         let child = clone.map(|c| self.rscs[c].children[number as usize]);
         let mut replica = Replica {
             number,
@@ -115,14 +115,14 @@ impl<'a> WorkingSet<'a> {
             self.rscs[container].utilization = core::mem::take(&mut self.rscs[child].utilization);
             let node = self.bundle_node(&layout.node(number));
             let container_id = self.rscs[container].id.clone();
-            let remote = self.unpack_part(bundle, layout.connection(number, &container_id));
+            let remote = self.read_part(bundle, layout.connection(number, &container_id));
             for node in self.rscs[remote].allowed.nodes() {
                 if self.nodes[node].is_remote() {
                     self.rscs[remote].allowed.set(node, -INFINITY);
                 }
             }
             // Allow connections to a container that is itself on a remote node.
-            self.rscs[remote].allow_remote_remotes = true;
+            self.rscs[remote].may_lead_to_remote_host = true;
             self.rscs[clone].allowed.set(node, -INFINITY);
             let r = &mut self.rscs[child];
             r.allowed = Table::default();
@@ -137,10 +137,9 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Adds a generated primitive as a child of the bundle.
-    fn unpack_part(&mut self, bundle: RscId, p: Primitive) -> RscId {
+    fn read_part(&mut self, bundle: RscId, p: Primitive) -> RscId {
         let id = p.attrs.id().to_string();
-        let part =
-            self.unpack_primitive(Definition::Generated(Rc::new(p)), &id, Some(bundle), None);
+        let part = self.read_primitive(Definition::Generated(Rc::new(p)), &id, Some(bundle), None);
         self.rscs[bundle].children.push(part);
         part
     }

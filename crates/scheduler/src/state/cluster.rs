@@ -170,7 +170,7 @@ pub(crate) struct WorkingSet<'a> {
     /// The actions that belong to no resource, by name.
     pub(crate) actions_by_name: BTreeMap<String, ActionId>,
     /// The fencing actions for each node.
-    pub(crate) fence_ops: BTreeMap<NodeId, Vec<ActionId>>,
+    pub(crate) fencing_actions: BTreeMap<NodeId, Vec<ActionId>>,
     /// The recorded scores; `None` if the caller didn't ask for them.
     pub(crate) scores: Option<Vec<ScoreLine>>,
     /// The recorded changes of scores; `None` if the caller didn't ask for them.
@@ -181,7 +181,7 @@ pub(crate) struct WorkingSet<'a> {
     /// Configured features that are not supported.
     pub(crate) unsupported: Vec<String>,
     /// Containers of bundles that must be stopped because a resource inside has failed, each with the node of that failure.
-    pub(crate) stop_needed: Vec<(RscId, NodeId)>,
+    pub(crate) containers_to_stop: Vec<(RscId, NodeId)>,
     /// True once all resources have been assigned.
     pub(crate) assigned_all: bool,
     /// True while an assignment is only a trial that may be undone. A resource that finds no node isn't marked as stopped then.
@@ -215,7 +215,7 @@ impl WorkingSet<'_> {
     }
 
     /// Returns the outermost group or clone that contains the resource, or the resource itself. It stops below a bundle.
-    pub(crate) fn uber_parent(&self, rsc: RscId) -> RscId {
+    pub(crate) fn outermost_group_or_clone(&self, rsc: RscId) -> RscId {
         let mut at = rsc;
         while let Some(parent) = self.rscs[at].parent {
             if self.rscs[parent].kind == Kind::Bundle {
@@ -278,7 +278,7 @@ impl WorkingSet<'_> {
     pub(crate) fn is_guest(&self, node: NodeId) -> bool {
         let n = &self.nodes[node];
         n.is_remote()
-            && n.remote_rsc
+            && n.connection
                 .is_some_and(|r| self.rscs[r].container.is_some())
     }
 
@@ -286,7 +286,7 @@ impl WorkingSet<'_> {
     pub(crate) fn is_remote(&self, node: NodeId) -> bool {
         let n = &self.nodes[node];
         n.is_remote()
-            && n.remote_rsc
+            && n.connection
                 .is_none_or(|r| self.rscs[r].container.is_none())
     }
 

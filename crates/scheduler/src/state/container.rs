@@ -177,7 +177,7 @@ impl<'b> Layout<'b> {
     }
 
     /// Returns the container's run options as one text, with a space before each word.
-    fn run_opts(&self, number: u32) -> String {
+    fn run_options(&self, number: u32) -> String {
         let prefix = self.prefix;
         let rkt = self.agent == "rkt";
         let env = if rkt { "--environment=" } else { "-e " };
@@ -227,7 +227,7 @@ impl<'b> Layout<'b> {
             ("allow_pull", text("true")),
             ("force_kill", text("false")),
             ("reuse", text("false")),
-            ("run_opts", self.run_opts(number)),
+            ("run_opts", self.run_options(number)),
             ("mount_points", points.join(",")),
         ];
         let daemon = self.filled.then_some(REMOTE_DAEMON);

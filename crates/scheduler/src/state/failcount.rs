@@ -60,11 +60,11 @@ impl<'a> WorkingSet<'a> {
             }
         }
         if self.rscs[rsc]
-            .fillers
+            .resources_inside
             .iter()
-            .any(|f| !self.rscs[*f].fillers.contains(&rsc))
+            .any(|f| !self.rscs[*f].resources_inside.contains(&rsc))
         {
-            for f in &self.rscs[rsc].fillers {
+            for f in &self.rscs[rsc].resources_inside {
                 let r = &self.rscs[*f];
                 // A container's fail count includes those of the resources that run in it, but not those of its children.
                 if r.parent == Some(rsc) {
@@ -209,7 +209,11 @@ impl<'a> WorkingSet<'a> {
         if count <= 0 || self.will_clear_fail_count(rsc, node) {
             return None;
         }
-        let target = if r.unique { rsc } else { self.uber_parent(rsc) };
+        let target = if r.unique {
+            rsc
+        } else {
+            self.outermost_group_or_clone(rsc)
+        };
         (count >= r.migration_threshold).then_some(target)
     }
 

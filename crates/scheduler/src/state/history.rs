@@ -42,14 +42,14 @@ pub(super) struct HistoryScan<'a> {
 
 impl<'a> WorkingSet<'a> {
     /// Replays all histories of a node. `state` is the index of its entry in the status section.
-    pub(super) fn unpack_history(&mut self, node: NodeId, state: usize) {
+    pub(super) fn replay_history(&mut self, node: NodeId, state: usize) {
         let cib = self.cib;
         for (index, history) in cib.status.nodes[state].history.iter().enumerate() {
-            self.unpack_resource_history(node, history, (state, index));
+            self.replay_resource_history(node, history, (state, index));
         }
     }
 
-    fn unpack_resource_history(
+    fn replay_resource_history(
         &mut self,
         node: NodeId,
         history: &'a HistoryResource,
@@ -65,7 +65,7 @@ impl<'a> WorkingSet<'a> {
             None => self.create_orphan(history),
         };
         if let Some(lock) = lock {
-            self.unpack_lock(rsc, node, lock);
+            self.read_lock(rsc, node, lock);
         }
         self.histories.push((node, rsc, place.0, place.1));
         let entries = entries_by_age(&history.ops);
@@ -80,7 +80,7 @@ impl<'a> WorkingSet<'a> {
         };
         for i in 0..scan.entries.len() {
             let entry = scan.entries[i];
-            self.unpack_entry(&mut scan, entry);
+            self.replay_entry(&mut scan, entry);
         }
         self.recurring_history(&scan);
         self.state_after(&scan);
@@ -95,14 +95,14 @@ impl<'a> WorkingSet<'a> {
     }
 
     /// Handles a `shutdown-lock`, which keeps a resource from moving while its node is shut down, for a limited time.
-    fn unpack_lock(&mut self, rsc: RscId, node: NodeId, lock: &str) {
+    fn read_lock(&mut self, rsc: RscId, node: NodeId, lock: &str) {
         let time = crate::cib::value::leading_integer(lock);
         if !self.config.shutdown_lock || time <= 0 {
             return;
         }
         let limit = self.config.shutdown_lock_limit;
         if limit > 0 && self.now > time + limit {
-            self.lrm_delete(rsc, node, true, "shutdown lock expired");
+            self.schedule_history_deletion(rsc, node, true, "shutdown lock expired");
             return;
         }
         let online = self.nodes[node].online;
@@ -111,12 +111,12 @@ impl<'a> WorkingSet<'a> {
             self.rscs[rsc].lock_node = Some(node);
             self.rscs[rsc].lock_time = time;
         } else {
-            self.lrm_delete(rsc, node, true, "shutdown lock cleared");
+            self.schedule_history_deletion(rsc, node, true, "shutdown lock cleared");
         }
     }
 
     /// Applies one history entry to the state of the resource.
-    fn unpack_entry(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry) {
+    fn replay_entry(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry) {
         let task = &*entry.operation;
         let ignored = if self.rules.validates_history_entries() {
             !KNOWN.contains(&task) || !(-1..=255).contains(&entry.rc)
@@ -238,7 +238,7 @@ impl<'a> WorkingSet<'a> {
             // The executor wasn't connected to the remote node, so the connection must have failed, whatever its own history says.
             8 => {
                 if let Some(r) = self.nodes[scan.node]
-                    .remote_rsc
+                    .connection
                     .filter(|r| self.rscs[*r].managed)
                 {
                     self.rscs[r].failed = true;
@@ -271,7 +271,7 @@ impl<'a> WorkingSet<'a> {
         entry: &HistoryEntry,
         node: Option<NodeId>,
     ) {
-        let whole = self.uber_parent(scan.rsc);
+        let whole = self.outermost_group_or_clone(scan.rsc);
         let cause = |_: &Self| Cause::Failure(Text::from(key_of(entry)));
         self.with_cause(whole, cause, |c| c.ban_all_instances(scan.rsc, node));
     }
@@ -281,7 +281,7 @@ impl<'a> WorkingSet<'a> {
         let whole = if self.rscs[rsc].unique {
             rsc
         } else {
-            self.uber_parent(rsc)
+            self.outermost_group_or_clone(rsc)
         };
         match node {
             Some(node) => self.add_location_score(whole, node, -INFINITY),
@@ -330,7 +330,7 @@ impl<'a> WorkingSet<'a> {
 
     /// Gives the resource the lowest running role: `Unpromoted` in a promotable clone, and otherwise `Started`.
     pub(super) fn set_active(&mut self, rsc: RscId) {
-        let top = self.uber_parent(rsc);
+        let top = self.outermost_group_or_clone(rsc);
         self.rscs[rsc].role = if self.rscs[top].promotable {
             Role::Unpromoted
         } else {
@@ -448,7 +448,7 @@ impl<'a> WorkingSet<'a> {
                 r.next_role = role;
             }
             if role == Role::Stopped {
-                let whole = self.uber_parent(rsc);
+                let whole = self.outermost_group_or_clone(rsc);
                 let cause = |_: &Self| Cause::OnFail(Text::from(key_of(entry)));
                 self.with_cause(whole, cause, |c| c.ban_all_instances(rsc, None));
             }

@@ -23,7 +23,7 @@ impl WorkingSet<'_> {
         let expected = state.attrs.get("expected");
         let n = &mut self.nodes[node];
         n.shutdown = shutdown;
-        n.expected_up = expected.is_some_and(|e| e.eq_ignore_ascii_case("member")) && !shutdown;
+        n.expected_online = expected.is_some_and(|e| e.eq_ignore_ascii_case("member")) && !shutdown;
         if n.kind == NodeKind::Ping {
             return;
         }
@@ -63,7 +63,7 @@ impl WorkingSet<'_> {
         let n = &mut self.nodes[node];
         if member && times.process > 0 && joined {
             n.online = true;
-        } else if member && n.expected_up {
+        } else if member && n.expected_online {
             n.unclean = true;
         }
     }

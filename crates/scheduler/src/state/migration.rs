@@ -130,7 +130,7 @@ impl<'a> WorkingSet<'a> {
         if from.is_some_and(|f| succeeded_with(f, rc::OK)) {
             // The migration succeeded; only the source still has to be cleaned up.
             self.rscs[rsc].role = Role::Stopped;
-            self.rscs[rsc].dangling.push(source);
+            self.rscs[rsc].uncleaned_sources.push(source);
             return;
         }
         self.rscs[rsc].role = Role::Started;
@@ -183,7 +183,7 @@ impl<'a> WorkingSet<'a> {
                 self.add_running(rsc, target, false);
             }
         } else if !self.has_newer_action(rsc, source, entry, true) {
-            self.rscs[rsc].dangling.push(source);
+            self.rscs[rsc].uncleaned_sources.push(source);
         }
     }
 

@@ -162,7 +162,7 @@ impl<'a> WorkingSet<'a> {
                 .push(super::setup::nvset(&[("container", container.to_string())]));
         }
         let remote = super::resource::is_remote_agent(&p);
-        let rsc = self.unpack_primitive(
+        let rsc = self.read_primitive(
             super::Definition::Generated(alloc::rc::Rc::new(p)),
             &history.id,
             None,
@@ -174,7 +174,7 @@ impl<'a> WorkingSet<'a> {
             && let Some(&c) = self.rsc_ids.get(container)
         {
             self.rscs[rsc].container = Some(c);
-            self.rscs[c].fillers.push(rsc);
+            self.rscs[c].resources_inside.push(rsc);
         }
         if remote {
             self.orphan_connection(rsc, &history.id);
@@ -194,7 +194,7 @@ impl<'a> WorkingSet<'a> {
             return;
         };
         self.rscs[rsc].remote_node = Some(node);
-        self.nodes[node].remote_rsc = Some(rsc);
+        self.nodes[node].connection = Some(rsc);
         if self.rscs[rsc].container.is_some() {
             self.nodes[node].shutdown = true;
         }

@@ -50,19 +50,19 @@ pub(crate) struct Node {
     /// True if the node may not run resources.
     pub(crate) standby: bool,
     /// True if the node is on standby because of `on-fail=standby`.
-    pub(crate) standby_onfail: bool,
+    pub(crate) standby_after_failure: bool,
     /// True if the node is in the membership, but its controller hasn't joined yet.
     pub(crate) pending: bool,
     /// True if the node has asked to shut down.
     pub(crate) shutdown: bool,
     /// True if the node was a member and hasn't asked to shut down, so that its absence is a failure.
-    pub(crate) expected_up: bool,
+    pub(crate) expected_online: bool,
     /// True if the node is the designated coordinator.
     pub(crate) is_dc: bool,
     /// True if the node is in maintenance mode.
     pub(crate) maintenance: bool,
     /// True once the node's history has been read.
-    pub(crate) unpacked: bool,
+    pub(crate) history_read: bool,
     /// True if no resources are probed on this remote node.
     pub(crate) no_discovery: bool,
     /// True if the node is the guest node of a bundle's replica. Only the resource inside is probed there.
@@ -75,7 +75,7 @@ pub(crate) struct Node {
     pub(crate) remote_maintenance: bool,
 
     /// The connection resource of a remote node.
-    pub(crate) remote_rsc: Option<RscId>,
+    pub(crate) connection: Option<RscId>,
     /// Resources that are active here.
     pub(crate) running: Vec<RscId>,
     /// Number of resources assigned to it in this run.

@@ -14,18 +14,18 @@ use crate::cib::{NodeState, Text};
 
 impl WorkingSet<'_> {
     /// Reads the state of all nodes, and then their histories.
-    pub(super) fn unpack_status(&mut self) {
-        self.unpack_tickets();
+    pub(super) fn read_status(&mut self) {
+        self.read_tickets();
         let cib = self.cib;
         for state in &cib.status.nodes {
             if let Some(node) = self.node_of(state) {
-                self.unpack_node_state(node, state);
+                self.read_node_state(node, state);
             }
         }
         // Whether a remote node is up is only known after the history of its connection has been read, so repeat until nothing is left.
-        while self.unpack_histories(false) {}
+        while self.replay_histories(false) {}
         self.stop_failed_containers();
-        self.unpack_histories(self.config.stonith);
+        self.replay_histories(self.config.stonith);
         self.remote_states();
     }
 
@@ -37,7 +37,7 @@ impl WorkingSet<'_> {
         self.node_by_id_or_name(Some(state.attrs.id()), name)
     }
 
-    fn unpack_node_state(&mut self, node: NodeId, state: &NodeState) {
+    fn read_node_state(&mut self, node: NodeId, state: &NodeState) {
         if self.nodes[node].is_remote() {
             let fenced = state.attrs.get("node_fenced").is_some_and(|v| v != "0");
             self.nodes[node].remote_was_fenced |= fenced;
@@ -96,7 +96,7 @@ impl WorkingSet<'_> {
         if is_true(n.attr("standby")) {
             n.standby = true;
         }
-        let guest_unmanaged = n.remote_rsc.is_some_and(|r| {
+        let guest_unmanaged = n.connection.is_some_and(|r| {
             let r = &self.rscs[r];
             r.container.is_some() && !r.managed
         });
@@ -114,7 +114,7 @@ impl WorkingSet<'_> {
         if self.is_guest(node) {
             // A guest is fenced by stopping its container, which must be possible.
             let container = self.nodes[node]
-                .remote_rsc
+                .connection
                 .and_then(|r| self.rscs[r].container);
             return container.is_some_and(|c| {
                 let r = &self.rscs[c];
@@ -138,7 +138,7 @@ impl WorkingSet<'_> {
         {
             return true;
         }
-        let connection = self.nodes[node].remote_rsc;
+        let connection = self.nodes[node].connection;
         connection.is_none_or(|r| {
             let mut hosts = self.rscs[r].allowed.iter();
             hosts.all(|(host, _)| self.nodes[host].online)
@@ -162,7 +162,7 @@ impl WorkingSet<'_> {
         };
         if self.nodes[node].is_remote() {
             let unmanaged = self.nodes[node]
-                .remote_rsc
+                .connection
                 .is_some_and(|r| !self.rscs[r].managed);
             let n = &mut self.nodes[node];
             if !unmanaged {
@@ -182,7 +182,7 @@ impl WorkingSet<'_> {
     /// Fences a guest node by marking its container as failed, so that the container is stopped.
     fn fence_guest(&mut self, node: NodeId) {
         let Some(container) = self.nodes[node]
-            .remote_rsc
+            .connection
             .and_then(|r| self.rscs[r].container)
         else {
             return;
@@ -200,27 +200,27 @@ impl WorkingSet<'_> {
     /// Returns true for a guest node whose connection is an orphan and whose container is gone.
     fn is_dangling_guest(&self, node: NodeId) -> bool {
         self.nodes[node].is_remote()
-            && self.nodes[node].remote_rsc.is_some_and(|r| {
+            && self.nodes[node].connection.is_some_and(|r| {
                 let r = &self.rscs[r];
                 r.container.is_none() && r.orphan && r.meta("container").is_some()
             })
     }
 
     /// Reads the history of each node whose state is known by now, or with `all` of every remaining node. Returns true if any was read.
-    fn unpack_histories(&mut self, all: bool) -> bool {
+    fn replay_histories(&mut self, all: bool) -> bool {
         let mut any = false;
         for index in 0..self.cib.status.nodes.len() {
             let state = &self.cib.status.nodes[index];
             let Some(node) = self.node_of(state) else {
                 continue;
             };
-            if self.nodes[node].unpacked {
+            if self.nodes[node].history_read {
                 continue;
             }
             let ready = if all {
                 true
             } else if self.is_guest(node) {
-                self.nodes[node].remote_rsc.is_some_and(|r| {
+                self.nodes[node].connection.is_some_and(|r| {
                     let r = &self.rscs[r];
                     r.role == Role::Started
                         && r.container
@@ -228,7 +228,7 @@ impl WorkingSet<'_> {
                 })
             } else if self.nodes[node].is_remote() {
                 self.nodes[node]
-                    .remote_rsc
+                    .connection
                     .is_some_and(|r| self.rscs[r].role == Role::Started)
             } else {
                 self.config.stonith || self.config.shutdown_lock || self.nodes[node].online
@@ -240,8 +240,8 @@ impl WorkingSet<'_> {
                 self.remote_online(node);
                 self.remote_flags(node);
             }
-            self.nodes[node].unpacked = true;
-            self.unpack_history(node, index);
+            self.nodes[node].history_read = true;
+            self.replay_history(node, index);
             any = true;
         }
         any
@@ -254,11 +254,11 @@ impl WorkingSet<'_> {
                 continue;
             }
             if self.nodes[node].shutdown
-                && let Some(r) = self.nodes[node].remote_rsc
+                && let Some(r) = self.nodes[node].connection
             {
                 self.set_next_role(r, Role::Stopped);
             }
-            if !self.nodes[node].unpacked {
+            if !self.nodes[node].history_read {
                 self.remote_online(node);
             }
         }
@@ -266,7 +266,7 @@ impl WorkingSet<'_> {
 
     /// Determines whether a remote or guest node is online: its connection (and container) must be up.
     fn remote_online(&mut self, node: NodeId) {
-        let Some(rsc) = self.nodes[node].remote_rsc else {
+        let Some(rsc) = self.nodes[node].connection else {
             self.nodes[node].online = false;
             return;
         };
@@ -306,7 +306,7 @@ impl WorkingSet<'_> {
     }
 
     fn stop_failed_containers(&mut self) {
-        for (container, _) in core::mem::take(&mut self.stop_needed) {
+        for (container, _) in core::mem::take(&mut self.containers_to_stop) {
             if let Some(node) = self.current_node(container) {
                 self.stop_action(container, node, false);
             }

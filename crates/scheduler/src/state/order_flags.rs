@@ -13,47 +13,47 @@ impl OrderFlags {
     /// No ordering at all.
     pub(crate) const NONE: Self = Self(0);
     /// Only the sequence matters, if both happen.
-    pub(crate) const OPTIONAL: Self = Self(0x1);
+    pub(crate) const OPTIONAL: Self = Self(1 << 0);
     /// Applies only if the first is not part of a migration.
-    pub(crate) const UNLESS_FIRST_MIGRATES: Self = Self(0x4);
+    pub(crate) const UNLESS_FIRST_MIGRATES: Self = Self(1 << 1);
     /// If the second is required, so is the first.
-    pub(crate) const IMPLIES_FIRST: Self = Self(0x10);
+    pub(crate) const REQUIRES_FIRST: Self = Self(1 << 2);
     /// If the first is required, so is the second.
-    pub(crate) const IMPLIES_THEN: Self = Self(0x20);
-    /// Like `IMPLIES_FIRST`, if the second's resource is promoted.
-    pub(crate) const PROMOTED_IMPLIES_FIRST: Self = Self(0x40);
-    /// Like `IMPLIES_FIRST`, if the second is part of a migration.
-    pub(crate) const IMPLIES_FIRST_MIGRATABLE: Self = Self(0x80);
+    pub(crate) const REQUIRES_THEN: Self = Self(1 << 3);
+    /// Like `REQUIRES_FIRST`, if the second's resource is promoted.
+    pub(crate) const PROMOTED_REQUIRES_FIRST: Self = Self(1 << 4);
+    /// Like `REQUIRES_FIRST`, if the second is part of a migration.
+    pub(crate) const MIGRATION_REQUIRES_FIRST: Self = Self(1 << 5);
     /// If the first cannot run, the second cannot.
-    pub(crate) const RUNNABLE_LEFT: Self = Self(0x100);
+    pub(crate) const NEEDS_RUNNABLE_FIRST: Self = Self(1 << 6);
     /// The second stays a pseudo action only if the first can run. Otherwise it becomes a real action.
-    pub(crate) const PSEUDO_LEFT: Self = Self(0x200);
-    /// Like `IMPLIES_THEN`, but only for instances on the first's node.
-    pub(crate) const IMPLIES_THEN_ON_NODE: Self = Self(0x400);
+    pub(crate) const PSEUDO_IF_FIRST_RUNS: Self = Self(1 << 7);
+    /// Like `REQUIRES_THEN`, but only for instances on the first's node.
+    pub(crate) const REQUIRES_THEN_ON_NODE: Self = Self(1 << 8);
     /// The first is a probe.
-    pub(crate) const PROBE: Self = Self(0x800);
+    pub(crate) const PROBE: Self = Self(1 << 9);
     /// A stop before the start of the same resource.
-    pub(crate) const RESTART: Self = Self(0x1000);
+    pub(crate) const RESTART: Self = Self(1 << 10);
     /// The two never run at the same time, so the second waits even though neither needs the other.
-    pub(crate) const SERIALIZE: Self = Self(0x4000);
+    pub(crate) const SERIALIZE: Self = Self(1 << 11);
     /// Applies only if both are on the same node.
-    pub(crate) const SAME_NODE: Self = Self(0x8000);
+    pub(crate) const SAME_NODE: Self = Self(1 << 12);
     /// If the second is required, the first appears in the graph.
-    pub(crate) const FIRST_PRINTED: Self = Self(0x1_0000);
+    pub(crate) const KEEPS_FIRST_IN_GRAPH: Self = Self(1 << 13);
     /// If the first is required, the second appears in the graph.
-    pub(crate) const THEN_PRINTED: Self = Self(0x2_0000);
+    pub(crate) const KEEPS_THEN_IN_GRAPH: Self = Self(1 << 14);
     /// The ordering comes from a mandatory constraint with `symmetrical=false`.
-    pub(crate) const ASYMMETRICAL: Self = Self(0x10_0000);
+    pub(crate) const ASYMMETRICAL: Self = Self(1 << 15);
     /// Capacity must be freed on the node first.
-    pub(crate) const LOAD: Self = Self(0x20_0000);
+    pub(crate) const FREES_CAPACITY: Self = Self(1 << 16);
     /// One of several first actions is enough.
-    pub(crate) const ONE_OR_MORE: Self = Self(0x40_0000);
+    pub(crate) const ONE_OR_MORE: Self = Self(1 << 17);
     /// From a colocation with −INFINITY.
-    pub(crate) const ANTI_COLOCATION: Self = Self(0x80_0000);
+    pub(crate) const ANTI_COLOCATION: Self = Self(1 << 18);
     /// Kept even if one resource contains the other.
-    pub(crate) const PRESERVE: Self = Self(0x100_0000);
+    pub(crate) const EVEN_IF_CONTAINED: Self = Self(1 << 19);
     /// If the second is required, the first is not needed.
-    pub(crate) const THEN_CANCELS_FIRST: Self = Self(0x200_0000);
+    pub(crate) const THEN_CANCELS_FIRST: Self = Self(1 << 20);
 
     /// Returns true if all flags of `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

@@ -17,7 +17,7 @@ use crate::rule::{RuleContext, Values};
 
 impl WorkingSet<'_> {
     /// Adds nodes for connection resources and guests.
-    pub(super) fn unpack_remote_nodes(&mut self) {
+    pub(super) fn read_remote_nodes(&mut self) {
         let cib = self.cib;
         let templates = &cib.templates;
         let mut names: Vec<String> = Vec::new();
@@ -44,7 +44,7 @@ impl WorkingSet<'_> {
     }
 
     /// Creates the implicit connection of a guest, configured by the `remote-node` meta attribute of its host resource.
-    pub(super) fn unpack_guest(&mut self, host: RscId) {
+    pub(super) fn read_guest(&mut self, host: RscId) {
         let Some(name) = self.rscs[host].meta.get("remote-node").cloned() else {
             return;
         };
@@ -71,7 +71,7 @@ impl WorkingSet<'_> {
         }
         let timeout = meta("remote-connect-timeout");
         let p = create_connection(&name, &pairs, &params, timeout.as_deref());
-        let rsc = self.unpack_primitive(Definition::Generated(Rc::new(p)), &name, None, None);
+        let rsc = self.read_primitive(Definition::Generated(Rc::new(p)), &name, None, None);
         self.top.push(rsc);
     }
 
@@ -87,7 +87,7 @@ impl WorkingSet<'_> {
             return;
         };
         self.rscs[rsc].remote_node = Some(node);
-        self.nodes[node].remote_rsc = Some(rsc);
+        self.nodes[node].connection = Some(rsc);
         if self.rscs[rsc].meta("container").is_none() {
             self.startup_state(node);
         } else {

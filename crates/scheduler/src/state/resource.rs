@@ -169,7 +169,7 @@ pub(crate) struct Rsc<'a> {
     /// True if another resource names this one as its `container`.
     pub(crate) is_container: bool,
     /// True for a connection that may lead to a container which itself runs on a remote node.
-    pub(crate) allow_remote_remotes: bool,
+    pub(crate) may_lead_to_remote_host: bool,
 
     /// True if the resource has failed and needs recovery.
     pub(crate) failed: bool,
@@ -184,11 +184,11 @@ pub(crate) struct Rsc<'a> {
     /// True if the agent will reload changed parameters.
     pub(crate) reload: bool,
     /// True until the resource has been assigned to a node, or to none.
-    pub(crate) provisional: bool,
+    pub(crate) awaits_assignment: bool,
     /// True while the resource is being assigned. This breaks cycles of colocations.
-    pub(crate) allocating: bool,
+    pub(crate) being_assigned: bool,
     /// True while the resource's preferences are being added to another's scores. This breaks cycles of colocations.
-    pub(crate) merging: bool,
+    pub(crate) being_merged: bool,
 
     /// The current role.
     pub(crate) role: Role,
@@ -197,9 +197,9 @@ pub(crate) struct Rsc<'a> {
     /// The nodes on which the resource is active now.
     pub(crate) running_on: Vec<NodeId>,
     /// The nodes on which the resource's state is known, so that it needs no probe there.
-    pub(crate) known_on: NodeSet,
+    pub(crate) probed_nodes: NodeSet,
     /// The source nodes of finished live migrations that still need a stop.
-    pub(crate) dangling: Vec<NodeId>,
+    pub(crate) uncleaned_sources: Vec<NodeId>,
     /// The source and the target of a live migration in progress.
     pub(crate) migrating: Option<(NodeId, NodeId)>,
     /// True if a live migration was in progress, but is being abandoned.
@@ -222,11 +222,11 @@ pub(crate) struct Rsc<'a> {
     /// The score of the assigned node when it was chosen.
     pub(crate) assigned_score: Score,
     /// The key by which the instances of a promotable clone are sorted. The highest are promoted.
-    pub(crate) sort_index: Score,
+    pub(crate) promotion_rank: Score,
     /// The colocations in which this resource is the dependent, in the order of evaluation.
-    pub(crate) this_with: Vec<ColocationId>,
+    pub(crate) as_dependent: Vec<ColocationId>,
     /// The colocations in which this resource is the primary, in the order of evaluation.
-    pub(crate) with_this: Vec<ColocationId>,
+    pub(crate) as_primary: Vec<ColocationId>,
     /// The indices of the locations that only apply to the resource's promoted role.
     pub(crate) promoted_locations: Vec<usize>,
     /// The indices of the resource's ticket constraints.
@@ -249,7 +249,7 @@ pub(crate) struct Rsc<'a> {
     /// The resource in which this one runs, according to the meta attribute `container`.
     pub(crate) container: Option<RscId>,
     /// The resources that name this one as their container.
-    pub(crate) fillers: Vec<RscId>,
+    pub(crate) resources_inside: Vec<RscId>,
     /// The node that a remote connection provides.
     pub(crate) remote_node: Option<NodeId>,
 }

@@ -72,7 +72,7 @@ impl<'a> WorkingSet<'a> {
     pub(super) fn mark_known(&mut self, rsc: RscId, node: NodeId) {
         let mut at = Some(rsc);
         while let Some(r) = at {
-            self.rscs[r].known_on.insert(node);
+            self.rscs[r].probed_nodes.insert(node);
             at = if self.rscs[r].unique {
                 None
             } else {
@@ -87,7 +87,7 @@ impl<'a> WorkingSet<'a> {
             self.rscs[rsc].failed = true;
             self.rscs[rsc].must_stop = true;
         } else if self.config.stonith {
-            if let Some(remote) = self.nodes[node].remote_rsc.filter(|_| self.is_remote(node))
+            if let Some(remote) = self.nodes[node].connection.filter(|_| self.is_remote(node))
                 && !self.rscs[remote].failed
             {
                 self.nodes[node].unseen = true;
@@ -119,7 +119,7 @@ impl<'a> WorkingSet<'a> {
             }
             OnFail::Standby => {
                 self.nodes[node].standby = true;
-                self.nodes[node].standby_onfail = true;
+                self.nodes[node].standby_after_failure = true;
             }
             OnFail::Block => {
                 self.rscs[rsc].managed = false;
@@ -136,7 +136,7 @@ impl<'a> WorkingSet<'a> {
                 self.rscs[rsc].failed = true;
                 self.rscs[rsc].must_stop = true;
                 match self.rscs[rsc].container {
-                    Some(c) if self.is_bundled(rsc) => self.stop_needed.push((c, node)),
+                    Some(c) if self.is_bundled(rsc) => self.containers_to_stop.push((c, node)),
                     Some(c) => {
                         self.stop_action(c, node, false);
                     }

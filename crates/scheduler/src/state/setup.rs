@@ -44,10 +44,10 @@ fn names_unfencing(cib: &Cib) -> bool {
 }
 
 impl<'a> WorkingSet<'a> {
-    /// Unpacks configuration and status, without making decisions.
+    /// Reads configuration and status, without making decisions.
     pub(crate) fn new(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
         let mut cluster = Self::empty(cib, rules, now, scores);
-        cluster.unpack_configuration();
+        cluster.read_configuration();
         cluster.record_node_scores();
         for tag in &cib.tags {
             cluster
@@ -56,15 +56,15 @@ impl<'a> WorkingSet<'a> {
                 .or_default()
                 .extend(tag.members.iter().cloned());
         }
-        cluster.unpack_status();
+        cluster.read_status();
         cluster
     }
 
     /// Creates the nodes and the resources.
-    pub(crate) fn unpack_configuration(&mut self) {
-        self.unpack_nodes();
-        self.unpack_remote_nodes();
-        self.unpack_resources();
+    pub(crate) fn read_configuration(&mut self) {
+        self.read_nodes();
+        self.read_remote_nodes();
+        self.read_resources();
     }
 
     pub(crate) fn empty(cib: &'a Cib, rules: Release, now: i64, scores: bool) -> Self {
@@ -100,18 +100,18 @@ impl<'a> WorkingSet<'a> {
             ticket_constraints: Vec::new(),
             actions: Arena::default(),
             actions_by_name: BTreeMap::new(),
-            fence_ops: BTreeMap::new(),
+            fencing_actions: BTreeMap::new(),
             scores: scores.then(Vec::new),
             reasons: scores.then(Vec::new),
             histories: Vec::new(),
             unsupported: unknown.into_iter().collect(),
-            stop_needed: Vec::new(),
+            containers_to_stop: Vec::new(),
             assigned_all: false,
             tentative: false,
         }
     }
 
-    fn unpack_nodes(&mut self) {
+    fn read_nodes(&mut self) {
         let cib = self.cib;
         for n in &cib.nodes {
             let id = n.attrs.id();
@@ -194,21 +194,21 @@ impl<'a> WorkingSet<'a> {
     /// Marks a node as not seen yet; it is unclean if startup fencing is enabled.
     pub(super) fn startup_state(&mut self, node: NodeId) {
         let n = &mut self.nodes[node];
-        if n.kind == NodeKind::Remote && n.remote_rsc.is_none() {
+        if n.kind == NodeKind::Remote && n.connection.is_none() {
             return;
         }
         n.unclean = self.config.stonith && self.config.startup_fencing;
         n.unseen = true;
     }
 
-    fn unpack_resources(&mut self) {
+    fn read_resources(&mut self) {
         let cib = self.cib;
         let mut hosts = Vec::new();
         for r in &cib.resources {
             if self.is_dropped(r) {
                 continue;
             }
-            let made = self.unpack_resource(r, None, None);
+            let made = self.read_resource(r, None, None);
             self.top.push(made);
             match r {
                 Resource::Primitive(_) => hosts.push(made),
@@ -218,7 +218,7 @@ impl<'a> WorkingSet<'a> {
         }
         // Connections to guests follow everything configured, so they are placed after those to remote nodes.
         for host in hosts {
-            self.unpack_guest(host);
+            self.read_guest(host);
         }
         for r in self.rscs.ids().collect::<Vec<_>>() {
             self.link_remote(r);
@@ -268,11 +268,11 @@ impl<'a> WorkingSet<'a> {
         }
         self.rscs[rsc].container = Some(container);
         self.rscs[container].is_container = true;
-        self.rscs[container].fillers.push(rsc);
+        self.rscs[container].resources_inside.push(rsc);
     }
 
-    /// Unpacks a resource and its children; `number` is that of the enclosing instance.
-    pub(super) fn unpack_resource(
+    /// Reads a resource and its children; `number` is that of the enclosing instance.
+    pub(super) fn read_resource(
         &mut self,
         r: &'a Resource,
         parent: Option<RscId>,
@@ -285,15 +285,15 @@ impl<'a> WorkingSet<'a> {
                 } else {
                     Definition::Configured(p)
                 };
-                self.unpack_primitive(def, p.attrs.id(), parent, number)
+                self.read_primitive(def, p.attrs.id(), parent, number)
             }
-            Resource::Group(g) => self.unpack_group(g, parent, number),
-            Resource::Clone(c) => self.unpack_clone(c, parent),
-            Resource::Bundle(b) => self.unpack_bundle(b),
+            Resource::Group(g) => self.read_group(g, parent, number),
+            Resource::Clone(c) => self.read_clone(c, parent),
+            Resource::Bundle(b) => self.read_bundle(b),
         }
     }
 
-    pub(super) fn unpack_primitive(
+    pub(super) fn read_primitive(
         &mut self,
         def: Definition<'a>,
         id: &str,
@@ -321,7 +321,7 @@ impl<'a> WorkingSet<'a> {
         )
     }
 
-    pub(super) fn unpack_group(
+    pub(super) fn read_group(
         &mut self,
         g: &'a cib::Group,
         parent: Option<RscId>,
@@ -349,13 +349,13 @@ impl<'a> WorkingSet<'a> {
             } else {
                 Definition::Configured(m)
             };
-            let child = self.unpack_primitive(def, m.attrs.id(), Some(made), number);
+            let child = self.read_primitive(def, m.attrs.id(), Some(made), number);
             self.rscs[made].children.push(child);
         }
         made
     }
 
-    fn unpack_clone(&mut self, c: &'a cib::Clone, parent: Option<RscId>) -> RscId {
+    fn read_clone(&mut self, c: &'a cib::Clone, parent: Option<RscId>) -> RscId {
         let rsc = Rsc {
             promotable: c.master,
             ..Rsc::default()
@@ -449,7 +449,7 @@ impl<'a> WorkingSet<'a> {
         let number = data.total;
         data.total += 1;
         let surplus = i64::from(number) >= i64::from(data.max);
-        let instance = self.unpack_resource(child, Some(clone), Some(number));
+        let instance = self.read_resource(child, Some(clone), Some(number));
         self.rscs[clone].children.push(instance);
         if surplus {
             self.rscs[instance].orphan = true;
@@ -478,7 +478,7 @@ impl<'a> WorkingSet<'a> {
     ) -> RscId {
         rsc.kind = kind;
         rsc.parent = parent;
-        rsc.provisional = true;
+        rsc.awaits_assignment = true;
         rsc.unique = parent.is_none_or(|p| self.rscs[p].unique);
         rsc.id = match number {
             Some(n) => Text::from(format!("{id}:{n}")),
@@ -487,7 +487,7 @@ impl<'a> WorkingSet<'a> {
         let anonymous = number.is_some() && !rsc.unique;
         self.meta(&mut rsc, attrs, meta);
         self.rsc_flags(&mut rsc);
-        rsc.known_on = NodeSet::default();
+        rsc.probed_nodes = NodeSet::default();
         // A guest's connection can run wherever its container can.
         let opted_in =
             rsc.meta("container").is_some() && rsc.def.as_deref().is_some_and(is_remote_agent);
@@ -636,7 +636,7 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    pub(super) fn unpack_tickets(&mut self) {
+    pub(super) fn read_tickets(&mut self) {
         for t in &self.cib.status.tickets {
             let state = TicketState {
                 granted: is_true(t.attrs.get("granted")),
