@@ -1,4 +1,5 @@
-//! Criterion benchmarks of the path of a group message: packing into packets, reassembly, and delivery.
+//! Criterion benchmarks of the path of a group message: packing into packets, reassembly, and
+//! delivery.
 //!
 //! They run the code of `ringwright-totem` without a ring or a network.
 

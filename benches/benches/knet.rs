@@ -1,4 +1,5 @@
-//! Criterion benchmarks of the knet transport's CPU cost: encrypting a message for two nodes, and decrypting the message on one node.
+//! Criterion benchmarks of the knet transport's CPU cost: encrypting a message for two nodes, and
+//! decrypting the message on one node.
 //!
 //! They cover each cipher suite, without sockets.
 

@@ -1,4 +1,5 @@
-//! Criterion benchmarks of the resource manager's CPU time for a configuration change, a cleanup and a fail-over.
+//! Criterion benchmarks of the resource manager's CPU time for a configuration change, a cleanup
+//! and a fail-over.
 //!
 //! All nodes run on one thread, so each of N separate hosts would need about 1/N of the time.
 
@@ -18,7 +19,8 @@ fn change(c: &mut Criterion) {
     measure(c, "manager/change", sizes(), ManagedCluster::change);
 }
 
-/// From the cleanup of a resource until all nodes have planned and carried out its probes: one node's share.
+/// From the cleanup of a resource until all nodes have planned and carried out its probes: one
+/// node's share.
 fn clean_up(c: &mut Criterion) {
     let sizes = if is_short() {
         &SHORT[..1]

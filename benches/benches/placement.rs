@@ -1,4 +1,5 @@
-//! Criterion benchmarks of `ringwright-scheduler`: parsing a cluster's XML, placing its resources, and writing the XML.
+//! Criterion benchmarks of `ringwright-scheduler`: parsing a cluster's XML, placing its resources,
+//! and writing the XML.
 //!
 //! The clusters come from `ringwright_benches::cluster`.
 

@@ -1,4 +1,5 @@
-//! A Criterion benchmark of votequorum: the time to recompute the quorum after a message, for several cluster sizes.
+//! A Criterion benchmark of votequorum: the time to recompute the quorum after a message, for
+//! several cluster sizes.
 
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use ringwright_totem::quorum::{Options, Votequorum, flag};

@@ -1,12 +1,14 @@
-//! Criterion benchmarks of the Totem ring's CPU cost: rotating the token, and ordering small and large messages.
+//! Criterion benchmarks of the Totem ring's CPU cost: rotating the token, and ordering small and
+//! large messages.
 //!
 //! All nodes run in memory on one thread, with a perfect network.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use ringwright_benches::Ring;
 
-/// Every node sends one message of 100 bytes, and the ring becomes idle again: hold cancel, the rotations that carry
-/// and acknowledge the messages, and the idle rotations until the token is held.
+/// Every node sends one message of 100 bytes, and the ring becomes idle again: hold cancel, the
+/// rotations that carry and acknowledge the messages, and the idle rotations until the token is
+/// held.
 fn rotate(c: &mut Criterion) {
     let mut group = c.benchmark_group("ring/rotate");
     for nodes in [3, 16, 64] {

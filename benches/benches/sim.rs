@@ -1,6 +1,8 @@
-//! Criterion benchmarks of the simulator's own speed: three nodes for sixty virtual seconds on each engine.
+//! Criterion benchmarks of the simulator's own speed: three nodes for sixty virtual seconds on each
+//! engine.
 //!
-//! The throughput, in "elements" per second, is the number of virtual node-seconds that one core simulates per second.
+//! The throughput, in "elements" per second, is the number of virtual node-seconds that one core
+//! simulates per second.
 
 use std::time::Duration;
 

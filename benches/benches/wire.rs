@@ -1,4 +1,5 @@
-//! Criterion benchmarks of encoding and decoding Totem frames, for each frequent type at small and large sizes.
+//! Criterion benchmarks of encoding and decoding Totem frames, for each frequent type at small and
+//! large sizes.
 
 use std::hint::black_box;
 

@@ -1,4 +1,5 @@
-//! Adds a protocol to the comparison: every node sends a heartbeat to all others, and drops a node that stays silent.
+//! Adds a protocol to the comparison: every node sends a heartbeat to all others, and drops a node
+//! that stays silent.
 //!
 //! ```console
 //! $ cargo run --release -p ringwright-benches --example heartbeats -- --protocols heartbeats,foca,fast
@@ -62,7 +63,8 @@ fn start(start: &StartParameters) -> Box<dyn Member> {
     Box::new(Heartbeats {
         me: start.me,
         peers: start.peers().collect(),
-        // The comparison scales the timers to find the trade-off between speed and false exclusions.
+        // The comparison scales the timers to find the trade-off between speed and false
+        // exclusions.
         interval: start.scaled_timer(INTERVAL),
         heard: BTreeMap::new(),
     })

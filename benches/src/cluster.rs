@@ -1,6 +1,7 @@
 //! Generates Pacemaker configurations (CIBs) of any size for the placement benchmarks.
 //!
-//! The resources are monitored IP addresses with a mix of constraints, and optionally with an operation history.
+//! The resources are monitored IP addresses with a mix of constraints, and optionally with an
+//! operation history.
 
 use std::sync::Arc;
 
@@ -24,7 +25,8 @@ pub enum State {
     Lost,
 }
 
-/// Returns a cluster with a constraint for every second resource: locations, colocations and orders in turn.
+/// Returns a cluster with a constraint for every second resource: locations, colocations and orders
+/// in turn.
 ///
 /// # Panics
 /// If the cluster is inconsistent, which is a bug.

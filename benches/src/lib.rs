@@ -1,7 +1,8 @@
 //! Code for ringwright's benchmarks.
 //!
-//! The module [`compare`] measures ringwright against other membership protocols. The rest are fixtures for the Criterion benchmarks in
-//! `benches/`: [`Ring`] is a Totem ring in memory, [`managed`] adds resource managers, and [`cluster`] generates large configurations.
+//! The module [`compare`] measures ringwright against other membership protocols. The rest are
+//! fixtures for the Criterion benchmarks in `benches/`: [`Ring`] is a Totem ring in memory,
+//! [`managed`] adds resource managers, and [`cluster`] generates large configurations.
 
 pub mod cluster;
 pub mod compare;

@@ -1,6 +1,7 @@
 //! A cluster of nodes with resource managers in memory, for the benchmark `manager`.
 //!
-//! Agents answer immediately and the network has no latency. All nodes run on one thread, whose CPU time is what is measured.
+//! Agents answer immediately and the network has no latency. All nodes run on one thread, whose CPU
+//! time is what is measured.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -48,7 +49,8 @@ impl std::fmt::Debug for ManagedCluster {
 }
 
 impl ManagedCluster {
-    /// Creates an idle cluster that runs this many addresses, without leases and fencing, which would add waiting times.
+    /// Creates an idle cluster that runs this many addresses, without leases and fencing, which
+    /// would add waiting times.
     ///
     /// # Panics
     /// If a resource does not start, which is a bug.
@@ -109,8 +111,8 @@ impl ManagedCluster {
         self.answered.expect("an answer").saturating_sub(begun)
     }
 
-    /// Kills the node with the most resources. Returns the time from the survivors' new ring until the last start is requested. Restarts
-    /// the node afterwards.
+    /// Kills the node with the most resources. Returns the time from the survivors' new ring until
+    /// the last start is requested. Restarts the node afterwards.
     ///
     /// # Panics
     /// If its resources are not taken over, which is a bug.
@@ -131,7 +133,8 @@ impl ManagedCluster {
         started.saturating_sub(ring)
     }
 
-    /// Cleans up one resource, which is then probed and monitored again. Returns a node's share of the time until all are idle.
+    /// Cleans up one resource, which is then probed and monitored again. Returns a node's share of
+    /// the time until all are idle.
     ///
     /// # Panics
     /// If a resource stops, which is a bug.
@@ -269,7 +272,8 @@ fn thread_cpu_time() -> Duration {
     std::time::UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
-/// Returns a configuration with this many monitored addresses; versions differ in a meaningless option.
+/// Returns a configuration with this many monitored addresses; versions differ in a meaningless
+/// option.
 fn configuration(resources: usize, version: u64) -> String {
     let option = |name: &str, value: &str| {
         format!("<nvpair id=\"o-{name}\" name=\"{name}\" value=\"{value}\"/>")

@@ -67,7 +67,8 @@ fn the_libraries_come_back_after_restarts_and_cuts() {
     }
 }
 
-/// foca stops looking for members once it has lost them all, so the harness has to announce the node again.
+/// foca stops looking for members once it has lost them all, so the harness has to announce the
+/// node again.
 #[test]
 fn foca_recovers_after_all_nodes_have_lost_each_other() {
     let foca = protocols()

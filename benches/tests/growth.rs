@@ -1,4 +1,5 @@
-//! Checks that the manager's work grows with the number of resources, not with its square: allocations stand for time.
+//! Checks that the manager's work grows with the number of resources, not with its square:
+//! allocations stand for time.
 
 use std::time::Duration;
 

@@ -13,7 +13,8 @@ fn runs(args: &[&str]) -> Vec<serde_json::Value> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("runs.json");
     let mut command = Command::new("setpriv");
-    // Saturated daemons with real-time priority would starve the rings of the tests that run at the same time.
+    // Saturated daemons with real-time priority would starve the rings of the tests that run at the
+    // same time.
     if args[0] == "throughput" {
         command.args([
             "--bounding-set=-sys_nice,-sys_resource",

@@ -1,4 +1,5 @@
-//! The decoders of a replica's log, snapshots, backups and datagrams. Checksums are corrected, so that mutations get past them.
+//! The decoders of a replica's log, snapshots, backups and datagrams. Checksums are corrected, so
+//! that mutations get past them.
 #![no_main]
 
 use std::time::Duration;
@@ -72,9 +73,11 @@ fn snapshot(data: &[u8]) {
     );
 }
 
-/// Lets two replicas found a cluster and commit commands. The input chooses one of their datagrams, and the bits to flip in it.
+/// Lets two replicas found a cluster and commit commands. The input chooses one of their datagrams,
+/// and the bits to flip in it.
 ///
-/// The run ends once that datagram has been handled. Peers have the cluster's key, so the protocol needn't survive a peer that lies.
+/// The run ends once that datagram has been handled. Peers have the cluster's key, so the protocol
+/// needn't survive a peer that lies.
 fn datagram(mut turn: u8, bits: &[u8]) {
     let mut now = Duration::ZERO;
     let mut replicas =

@@ -1,4 +1,5 @@
-//! Runs a scenario by name and prints the output of each node's tools over time: `scenario cut 2.4.3 7`.
+//! Runs a scenario by name and prints the output of each node's tools over time:
+//! `scenario cut 2.4.3 7`.
 
 use ringwright_sims::scenario::{self, Engine, Options};
 use ringwright_sims::timeline::Lane;

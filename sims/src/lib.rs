@@ -1,4 +1,5 @@
-//! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use `ringwright-turmoil`.
+//! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use
+//! `ringwright-turmoil`.
 //!
 //! This crate joins the simulator in `ringwright-step`, which it re-exports, with the event loops
 //! of `ringwright-turmoil`. [`Step`] drives the sans-IO state machines from an event queue, whereas

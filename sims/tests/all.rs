@@ -1,4 +1,5 @@
-//! The root of the test binary `simulations`. All tests of simulated clusters are its modules, so that they are linked only once.
+//! The root of the test binary `simulations`. All tests of simulated clusters are its modules, so
+//! that they are linked only once.
 
 #[macro_use(apply)]
 extern crate macro_rules_attribute;

@@ -1,4 +1,5 @@
-//! Malformed and forged datagrams: no node panics or uses unbounded memory, and malformed ones are counted and break no ring.
+//! Malformed and forged datagrams: no node panics or uses unbounded memory, and malformed ones are
+//! counted and break no ring.
 
 use std::time::Duration;
 
@@ -187,7 +188,8 @@ fn a_ring_sequence_above_the_limit_is_ignored() {
     assert!(c.node(2).ring_id().seq < before + 100);
 }
 
-/// Forged joins in the name of a node that is down raise the ring sequence, so the node is far behind when it returns.
+/// Forged joins in the name of a node that is down raise the ring sequence, so the node is far
+/// behind when it returns.
 #[apply(on_both_engines!)]
 fn a_spoofed_node_can_rejoin() {
     for ring_seq in [1 << 62, RING_SEQ_MAX - 3] {
@@ -212,8 +214,8 @@ fn a_spoofed_node_can_rejoin() {
     }
 }
 
-/// Frames aren't authenticated, so a forged one may replace a member's message, even a barrier that the others then wait for.
-/// That breaks the ring, but doesn't affect the next one.
+/// Frames aren't authenticated, so a forged one may replace a member's message, even a barrier that
+/// the others then wait for. That breaks the ring, but doesn't affect the next one.
 #[apply(on_both_engines!)]
 fn a_ring_recovers_from_mutated_frames() {
     for seed in 0..60 {

@@ -12,7 +12,8 @@ fn sound() -> (History, Settings) {
     let mut c = ScriptedCluster::not_started(settings.clone());
     c.start(1, Store::Lost).start(2, Store::Lost);
     c.until_ring_of(&[1, 2]);
-    // The processes of nodes 1 and 2 are in their group for the whole lifetime of the ring of three.
+    // The processes of nodes 1 and 2 are in their group for the whole lifetime of the ring of
+    // three.
     c.pass(Duration::from_secs(1)).start(3, Store::Lost);
     c.until_one_ring();
     c.pass(Duration::from_secs(1));

@@ -1,5 +1,5 @@
-//! Programs with a leader, shards and replicas on the fast engine. `RINGWRIGHT_SCHEDULES` sets the number of schedules, and
-//! `RINGWRIGHT_SEED` replays one.
+//! Programs with a leader, shards and replicas on the fast engine. `RINGWRIGHT_SCHEDULES` sets the
+//! number of schedules, and `RINGWRIGHT_SEED` replays one.
 
 mod schedule;
 

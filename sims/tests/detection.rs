@@ -1,6 +1,7 @@
 //! A fast ring detects failures early, and without false alarms.
 //!
-//! Times are those of `token: 1000`, for which corosync's token timeout is 1.65 s with three nodes and 10.1 s with sixteen.
+//! Times are those of `token: 1000`, for which corosync's token timeout is 1.65 s with three nodes
+//! and 10.1 s with sixteen.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,10 +12,11 @@ use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::ring::{self, FailureDetection, GatherReason, PhaseName};
 use ringwright_totem::{Event, NodeId};
 
-/// Maximum detection time of a killed process: twice the hold time of an idle token, a JOIN, and a margin for forming the ring.
+/// Maximum detection time of a killed process: twice the hold time of an idle token, a JOIN, and a
+/// margin for forming the ring.
 const KILLED: Duration = Duration::from_millis(350);
-/// Maximum detection time of a cut-off host: 1.5 times the hold time of an idle token, the ping timeout, and a margin for forming
-/// the ring.
+/// Maximum detection time of a cut-off host: 1.5 times the hold time of an idle token, the ping
+/// timeout, and a margin for forming the ring.
 const CUT_OFF: Duration = Duration::from_millis(320);
 
 fn keys() -> TimingKeys {
@@ -178,7 +180,8 @@ fn a_node_without_an_address_is_alone_at_once() {
     c.until_settled();
 }
 
-/// Returns the number of rings that a node installed while a disturbance was repeated for ten minutes.
+/// Returns the number of rings that a node installed while a disturbance was repeated for ten
+/// minutes.
 fn changes(c: &mut ScriptedCluster, mut disturb: impl FnMut(&mut ScriptedCluster)) -> usize {
     let before = c.rings(1).len();
     let end = c.now() + Duration::from_mins(10);
@@ -235,7 +238,8 @@ fn short_silence() -> TimingKeys {
     }
 }
 
-/// Returns the number of ring changes in ten minutes in which single processes are paused for half a token timeout.
+/// Returns the number of ring changes in ten minutes in which single processes are paused for half
+/// a token timeout.
 fn changes_under_pauses(seed: u64, keys: &TimingKeys) -> usize {
     let settings = settings_with(keys, 3, seed);
     let half = settings.timing.token() / 2;
@@ -257,7 +261,8 @@ fn a_ring_survives_pauses_of_half_a_token() {
     assert!((0..5).any(|seed| changes_under_pauses(seed, &short_silence()) > 0));
 }
 
-/// Includes a node that resumes just after it was declared failed, and finds the others' joins in its socket.
+/// Includes a node that resumes just after it was declared failed, and finds the others' joins in
+/// its socket.
 #[apply(long_on_both_engines!)]
 fn a_false_alarm_increases_the_timeout() {
     for pause in (700..2400).step_by(100).map(Duration::from_millis) {
@@ -322,7 +327,8 @@ const MIXED: &str = "totem {\n version: 2\n transport: udpu\n token: 1000\n fail
     node {\n ring0_addr: 10.0.0.3\n nodeid: 3\n}\n\
     node {\n ring0_addr: 10.0.0.4\n nodeid: 4\n}\n}\n";
 
-/// If the operator sets `failure_detection: fast` in a ring with corosync, the corosync node adopts the others' early verdict.
+/// If the operator sets `failure_detection: fast` in a ring with corosync, the corosync node adopts
+/// the others' early verdict.
 #[apply(on_both_engines!)]
 fn a_corosync_member_follows_early_detection() {
     for corosync in 1..=4 {
@@ -336,7 +342,8 @@ fn a_corosync_member_follows_early_detection() {
             let before = gathered(&c);
             c.crash(dead);
             let took = c.until_ring_of(&but(4, dead));
-            // The node that sends to the dead one learns of the refusal; if that node runs corosync, the others notice the silence.
+            // The node that sends to the dead one learns of the refusal; if that node runs
+            // corosync, the others notice the silence.
             let most = if dead == corosync % 4 + 1 {
                 CUT_OFF + timing(4).hold()
             } else {
@@ -380,8 +387,8 @@ fn is_served(c: &ScriptedCluster, nodes: u32) -> bool {
     (1..=nodes).filter(serves).count() > nodes as usize / 2
 }
 
-/// corosync forms one ring after another while a path is broken. ringwright once did the same: the cluster never settled, and
-/// lost every address.
+/// corosync forms one ring after another while a path is broken. ringwright once did the same: the
+/// cluster never settled, and lost every address.
 #[apply(long_on_both_engines!)]
 fn a_broken_path_causes_only_short_outages() {
     let step = Duration::from_millis(10);
@@ -421,8 +428,9 @@ fn a_broken_path_causes_only_short_outages() {
     }
 }
 
-/// On a busy machine, the processes take turns waiting for the processor. Members that were late for two rings in a row were once ignored
-/// for a token and a consensus timeout, 22 s with 16 nodes.
+/// On a busy machine, the processes take turns waiting for the processor. Members that were late
+/// for two rings in a row were once ignored for a token and a consensus timeout, 22 s with 16
+/// nodes.
 #[apply(long_on_both_engines!)]
 fn a_busy_machine_does_not_split_the_ring() {
     for (seed, dead) in [(4, 5), (6, 7), (16, 1), (46, 15), (57, 10)] {

@@ -1,4 +1,5 @@
-//! Scenarios for the clauses of the failure detector's rules. Each fails if its clause is removed: see `sims/mutants/detector-*`.
+//! Scenarios for the clauses of the failure detector's rules. Each fails if its clause is removed:
+//! see `sims/mutants/detector-*`.
 
 use std::time::Duration;
 
@@ -61,7 +62,8 @@ fn an_excluded_node_does_not_wait_for_a_member_with_a_worse_rank() {
     }
 }
 
-/// The ping reply of the distant host arrives in time, but the node that watches it is paused by then, and handles its timers first.
+/// The ping reply of the distant host arrives in time, but the node that watches it is paused by
+/// then, and handles its timers first.
 #[apply(on_both_engines!)]
 fn a_pause_of_the_watcher_does_not_count_against_a_host() {
     for phase in (0..300).step_by(7) {
@@ -112,7 +114,8 @@ fn a_minority_that_misses_most_members_waits_longer() {
     assert_none_excluded(&c, 5);
 }
 
-/// Node 3 believes that the paused node's host is dead, because a new packet filter drops its pings.
+/// Node 3 believes that the paused node's host is dead, because a new packet filter drops its
+/// pings.
 #[apply(on_both_engines!)]
 fn an_exclusion_is_not_adopted_against_a_host_that_answers() {
     let mut c = ring_of(5, FAST);
@@ -124,7 +127,8 @@ fn an_exclusion_is_not_adopted_against_a_host_that_answers() {
     assert_none_excluded(&c, 5);
 }
 
-/// Node 2 waits for the processor just when node 3, which has heard nobody for a while, hears node 1 again.
+/// Node 2 waits for the processor just when node 3, which has heard nobody for a while, hears node
+/// 1 again.
 #[apply(on_both_engines!)]
 fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
     for outage in (200..400).step_by(20) {
@@ -151,7 +155,8 @@ fn a_node_whose_outage_ends_gives_the_others_their_whole_time() {
     }
 }
 
-/// Returns a JOIN in which one member of a ring of three excludes another member, although it claims to hear all.
+/// Returns a JOIN in which one member of a ring of three excludes another member, although it
+/// claims to hear all.
 fn exclusion(c: &ScriptedCluster, by: u32, of: u32) -> Join {
     Join {
         // This value advertises a ringwright node that doesn't need conservative timeouts.
@@ -219,7 +224,8 @@ fn false_refusals_change_the_ring_once_in_each_token_timeout() {
     assert!((1..=4).contains(&changes), "{changes}");
 }
 
-/// Each node that starts changes the lists of some nodes, while other nodes have already passed on a commit token.
+/// Each node that starts changes the lists of some nodes, while other nodes have already passed on
+/// a commit token.
 #[test]
 fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     for gap in [3, 7, 11, 23] {
@@ -235,8 +241,8 @@ fn nodes_that_start_one_after_the_other_wait_for_no_token_timeout() {
     }
 }
 
-/// If the newcomer's JOIN were accepted at once, the members that have installed the ring and those that haven't would report each other as
-/// lost.
+/// If the newcomer's JOIN were accepted at once, the members that have installed the ring and those
+/// that haven't would report each other as lost.
 #[apply(on_both_engines!)]
 fn a_newcomer_waits_until_all_members_have_installed_a_ring() {
     for node in 1..=4 {

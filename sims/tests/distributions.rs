@@ -1,4 +1,5 @@
-//! Outcomes that depend on chance: over hundreds of seeds, their frequencies match the expected probabilities.
+//! Outcomes that depend on chance: over hundreds of seeds, their frequencies match the expected
+//! probabilities.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +45,8 @@ fn groups(name: &str, implementation: Implementation, at: Micros) -> BTreeMap<St
     seen
 }
 
-/// Returns true if `hits` of independent trials with these probabilities are within four standard deviations.
+/// Returns true if `hits` of independent trials with these probabilities are within four standard
+/// deviations.
 fn agrees(probabilities: &[f64], hits: usize) -> bool {
     let mean: f64 = probabilities.iter().sum();
     let variance: f64 = probabilities.iter().map(|p| p * (1.0 - p)).sum();
@@ -56,7 +58,8 @@ fn is_dead(outcome: &Outcome) -> bool {
     outcome.to_string().starts_with("1:dead")
 }
 
-/// The probability of an abort is 0 up to a gap of one second, 1 from two seconds on, and linear between.
+/// The probability of an abort is 0 up to a gap of one second, 1 from two seconds on, and linear
+/// between.
 #[test]
 fn a_lone_nodes_abort_rate_matches_the_poll() {
     for implementation in Implementation::COROSYNC_2 {
@@ -87,8 +90,8 @@ fn a_lone_nodes_abort_rate_matches_the_poll() {
     }
 }
 
-/// A member aborts if the gap is longer than the token timeout plus a second, whatever the phase, give or take the time that an
-/// idle token is held.
+/// A member aborts if the gap is longer than the token timeout plus a second, whatever the phase,
+/// give or take the time that an idle token is held.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_a_members_abort_depends_only_on_the_gap() {
@@ -121,8 +124,8 @@ fn long_a_members_abort_depends_only_on_the_gap() {
     }
 }
 
-/// An address that is up to 0.1 s late is found, one that is 0.3 s late isn't, and between the two it depends on the daemon's
-/// load time.
+/// An address that is up to 0.1 s late is found, one that is 0.3 s late isn't, and between the two
+/// it depends on the daemon's load time.
 #[test]
 fn the_load_time_decides_if_a_late_address_is_found() {
     let implementation = Implementation::Corosync2_4_3;
@@ -141,8 +144,8 @@ fn the_load_time_decides_if_a_late_address_is_found() {
     assert!(agrees(&probabilities, dead), "{implementation}: {dead}");
 }
 
-/// corosync needs an additional token timeout in about one start in a thousand. For ringwright, the scenario's expectations
-/// exclude that.
+/// corosync needs an additional token timeout in about one start in a thousand. For ringwright, the
+/// scenario's expectations exclude that.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_starts_rarely_take_a_token_timeout() {
@@ -153,7 +156,8 @@ fn long_starts_rarely_take_a_token_timeout() {
     }
 }
 
-/// The others form their own ring after a token and a consensus timeout, give or take the time that an idle token is held.
+/// The others form their own ring after a token and a consensus timeout, give or take the time that
+/// an idle token is held.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_only_long_pauses_split_the_ring() {
@@ -189,14 +193,17 @@ fn long_a_blocked_pair_never_shares_a_ring() {
         );
         assert_eq!(sides("{1,2,3}"), 0);
     }
-    // ringwright leaves nothing to chance: of two nodes whose ranks are otherwise equal, the node with the lower id stays.
+    // ringwright leaves nothing to chance: of two nodes whose ranks are otherwise equal, the node
+    // with the lower id stays.
     let seen = groups("one-pair", Implementation::Ringwright, 31_000_000);
     assert_eq!(seen, [("{1,3}{2}".to_owned(), SEEDS)].into());
 }
 
-/// Each of two machines picks one of two owners at the start; in a quarter of the seeds, both are right. The others show every
-/// split seen on real rings, including three separate nodes. Once the duplicate is gone, the rings merge within 2 s. Three separate nodes
-/// may be in the middle of a failing attempt to merge, and then first wait for its timeout; the scenario itself bounds that time.
+/// Each of two machines picks one of two owners at the start; in a quarter of the seeds, both are
+/// right. The others show every split seen on real rings, including three separate nodes. Once the
+/// duplicate is gone, the rings merge within 2 s. Three separate nodes may be in the middle of a
+/// failing attempt to merge, and then first wait for its timeout; the scenario itself bounds that
+/// time.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_a_duplicate_address_causes_every_kind_of_split() {
@@ -238,7 +245,8 @@ fn long_a_duplicate_address_causes_every_kind_of_split() {
     }
 }
 
-/// In a complete ring, only node 3 sends the token to node 1, so the outcome depends on the owner that node 3 picks.
+/// In a complete ring, only node 3 sends the token to node 1, so the outcome depends on the owner
+/// that node 3 picks.
 #[test]
 #[ignore = "long: hundreds of seeds"]
 fn long_a_late_duplicate_address_splits_half_of_the_rings() {

@@ -6,7 +6,8 @@ use ringwright_totem::ring::PhaseName;
 use ringwright_totem::wire::{Commit, CommitEntry, Frame, Header, Join};
 use ringwright_totem::{Config, Input, Instant, NodeId, Output, RingId, Stable};
 
-/// Returns a node that has filled in its entry in the commit token of a ring of two, and the token that it forwarded.
+/// Returns a node that has filled in its entry in the commit token of a ring of two, and the token
+/// that it forwarded.
 fn committed() -> (Node, Commit) {
     let (other, me) = (NodeId(1), NodeId(2));
     let mut node = Setup::new(Config::new(2, 1..=2), Stable::default(), 7)
@@ -74,7 +75,8 @@ fn a_token_with_the_current_entry_forms_the_ring() {
     assert_eq!(phase(&node), PhaseName::Recovery);
 }
 
-/// The entry was filled in before the node's restart, and that copy of the token got further than the current one.
+/// The entry was filled in before the node's restart, and that copy of the token got further than
+/// the current one.
 #[test]
 fn a_token_with_an_outdated_entry_is_ignored() {
     let (mut node, mut token) = committed();

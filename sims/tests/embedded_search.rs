@@ -1,4 +1,5 @@
-//! The general search for embedded nodes: a program with a leader, shards and a replica, under every kind of fault.
+//! The general search for embedded nodes: a program with a leader, shards and a replica, under
+//! every kind of fault.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -29,7 +30,8 @@ struct Observations {
     issued: Vec<(u64, String, Range<Duration>)>,
     /// The moments at which a host has found that it leads.
     led: Vec<(Duration, String)>,
-    /// For the leadership (`None`) and each shard: its latest fencing token, its host, and when that host last found its lease valid.
+    /// For the leadership (`None`) and each shard: its latest fencing token, its host, and when
+    /// that host last found its lease valid.
     terms: BTreeMap<Option<u8>, (u64, String, Duration)>,
     /// The first violation that was found.
     mistake: Option<String>,
@@ -54,7 +56,8 @@ struct Program {
     load: usize,
     /// True if the cluster has grown from node 1, whose list still has no other node.
     has_lone_founder: bool,
-    /// True if the program gives up calls after a while, and node 1 drops its candidacies permanently.
+    /// True if the program gives up calls after a while, and node 1 drops its candidacies
+    /// permanently.
     drops_futures: bool,
     notes: Rc<RefCell<Observations>>,
 }
@@ -91,8 +94,8 @@ impl Program {
     }
 
     async fn use_ledger(&self, node: &ReplicatedNode) {
-        // The backup only exists after the first command, and the setting stays in place from then on.
-        // The history is short, so that readers fall behind.
+        // The backup only exists after the first command, and the setting stays in place from then
+        // on. The history is short, so that readers fall behind.
         let open = || node.replica("ledger", Ledger::new(self.load)).history(2000);
         let opening = open();
         let has_backup = self
@@ -230,7 +233,8 @@ fn standstill(
 }
 
 impl Observations {
-    /// A counter is linearizable if its numbers differ, and none is lower than one that was returned before its call.
+    /// A counter is linearizable if its numbers differ, and none is lower than one that was
+    /// returned before its call.
     fn check_safety(&self) -> Result<(), String> {
         let mut by_number = BTreeMap::new();
         for (number, host, time) in &self.issued {
@@ -248,8 +252,8 @@ impl Observations {
         self.mistake.clone().map_or(Ok(()), Err)
     }
 
-    /// Records that a host has found its lease on an item valid. Each term of an item must begin after the previous one has ended, and have
-    /// a higher token.
+    /// Records that a host has found its lease on an item valid. Each term of an item must begin
+    /// after the previous one has ended, and have a higher token.
     fn on_term(&mut self, item: Option<u8>, token: u64, host: &str) {
         if let Some((last, other, at)) = self.terms.insert(item, (token, host.into(), now()))
             && (token < last || other != host && (token == last || at == now()))
@@ -262,7 +266,8 @@ impl Observations {
         }
     }
 
-    /// Checks that each of these hosts makes progress throughout this time, and that some host leads.
+    /// Checks that each of these hosts makes progress throughout this time, and that some host
+    /// leads.
     fn check_service(
         &self,
         hosts: &[String],
@@ -321,7 +326,8 @@ fn trial(trial: &mut Trial) -> turmoil::Result {
             .iter()
             .any(|it| it.kind == FaultKind::ForeignDisk && it.hosts[0] == *host)
     };
-    // While the cluster has shrunk, such hosts may be half of its voters. The rest then have to wait.
+    // While the cluster has shrunk, such hosts may be half of its voters. The rest then have to
+    // wait.
     let kept = &names[..=names.len() / 2];
     let shrinks = trial.faults().iter().any(|it| it.kind == FaultKind::Resize);
     if shrinks && kept.iter().filter(|it| has_foreign_disk(it)).count() * 2 >= kept.len() {

@@ -1,5 +1,5 @@
-//! Tests of how a failing simulation is reported: it prints the command that replays its seed, and a panic of the application fails the
-//! test.
+//! Tests of how a failing simulation is reported: it prints the command that replays its seed, and
+//! a panic of the application fails the test.
 
 use std::env;
 use std::process::Command;

@@ -1,5 +1,6 @@
-//! Faults that are harsher than the swarm schedules. A run only has to stay safe and to recover. Each test prints how long the recoveries
-//! took, for the table of known failures in docs/internals/testing.md.
+//! Faults that are harsher than the swarm schedules. A run only has to stay safe and to recover.
+//! Each test prints how long the recoveries took, for the table of known failures in
+//! docs/internals/testing.md.
 
 use std::time::Duration;
 

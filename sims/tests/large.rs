@@ -1,5 +1,5 @@
-//! Rings of more than 16 and more than 32 nodes. To limit their traffic, the nodes repeat JOINs less often, and each watches only a few
-//! other hosts.
+//! Rings of more than 16 and more than 32 nodes. To limit their traffic, the nodes repeat JOINs
+//! less often, and each watches only a few other hosts.
 
 use std::time::Duration;
 
@@ -21,7 +21,8 @@ pub(crate) fn without(nodes: u32, lost: &[u32]) -> Vec<u32> {
     (1..=nodes).filter(|node| !lost.contains(node)).collect()
 }
 
-/// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their deadlines differ widely.
+/// Returns a ring of 20 on a lossy network. Half of its processes have been paused, so their
+/// deadlines differ widely.
 pub(crate) fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
     let mut c = idle(settings(&conf(20, totem), &[], seed));
     let (mut rng, all) = (Rng::new(seed), without(20, &[]));
@@ -39,7 +40,8 @@ pub(crate) fn uneven(totem: &str, seed: u64) -> ScriptedCluster {
     c
 }
 
-/// Describes a ring in which a node that wasn't `lost` lacked another such node, after it had had a ring of all `nodes`.
+/// Describes a ring in which a node that wasn't `lost` lacked another such node, after it had had a
+/// ring of all `nodes`.
 pub(crate) fn find_split(c: &ScriptedCluster, nodes: u32, lost: &[u32]) -> Option<String> {
     let healthy = without(nodes, lost);
     healthy.iter().find_map(|&node| {
@@ -77,7 +79,8 @@ fn stale_routes_keep_no_lost_host_in_a_forming_ring() {
     }
 }
 
-/// The hosts that are lost later have already answered pings and JOINs, and may have agreed on the new ring. Node 1 is the representative.
+/// The hosts that are lost later have already answered pings and JOINs, and may have agreed on the
+/// new ring. Node 1 is the representative.
 #[apply(on_both_engines!)]
 fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     for (nodes, lost) in [(8, &[3, 4, 5][..]), (20, &[3, 19]), (20, &[3, 1])] {
@@ -93,8 +96,8 @@ fn hosts_that_are_lost_while_the_ring_changes_cost_no_consensus_timeout() {
     }
 }
 
-/// The send-only member agrees with all others, and then never receives the commit token. The nodes before it in the ring are silent while
-/// they wait.
+/// The send-only member agrees with all others, and then never receives the commit token. The nodes
+/// before it in the ring are silent while they wait.
 #[test]
 fn a_send_only_member_gets_no_healthy_one_excluded() {
     for (send_only, seed) in [(3, 1), (7, 2), (15, 3)] {
@@ -106,7 +109,8 @@ fn a_send_only_member_gets_no_healthy_one_excluded() {
     }
 }
 
-/// Five of twenty hosts are lost one by one, and return together. Returns the time until all are in one ring, and any split of the others.
+/// Five of twenty hosts are lost one by one, and return together. Returns the time until all are in
+/// one ring, and any split of the others.
 pub(crate) fn five_hosts_return(seed: u64) -> (Duration, Option<String>) {
     let (mut c, lost) = (uneven("transport: udpu", seed), [3, 4, 5, 6, 7]);
     for node in lost {
@@ -182,7 +186,8 @@ fn a_paused_process_keeps_its_place_while_another_host_is_lost() {
     assert_eq!(c.rings(1).len(), rings + 1);
 }
 
-/// The token takes the first two paths. JOINs take the others, when a member is lost at the same time.
+/// The token takes the first two paths. JOINs take the others, when a member is lost at the same
+/// time.
 #[apply(on_both_engines!)]
 fn relays_replace_a_path_that_breaks_in_either_direction() {
     for (from, to) in [(4, 5), (18, 1), (5, 4), (9, 1), (1, 9), (3, 12)] {

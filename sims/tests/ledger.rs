@@ -1,4 +1,5 @@
-//! The replicated state of `embedded_search.rs`, and the checks of its retries, its stream of changes and its agreed time.
+//! The replicated state of `embedded_search.rs`, and the checks of its retries, its stream of
+//! changes and its agreed time.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -29,7 +30,8 @@ pub(crate) struct Ledger {
     load: String,
 }
 
-/// A command of the ledger. Each `Duration` of a caller is the true time at which the command was first issued.
+/// A command of the ledger. Each `Duration` of a caller is the true time at which the command was
+/// first issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Command {
     /// A command without a request id.
@@ -92,8 +94,8 @@ pub(crate) struct Audit {
 }
 
 impl Audit {
-    /// Sends requests for ever. Each request is repeated by whichever host comes next, until it has had two replies. Old requests
-    /// are repeated too, as their ids must survive in snapshots.
+    /// Sends requests for ever. Each request is repeated by whichever host comes next, until it has
+    /// had two replies. Old requests are repeated too, as their ids must survive in snapshots.
     pub(crate) async fn repeat_requests(audit: &RefCell<Self>, ledger: &Replica<Ledger>) {
         for turn in 0_usize.. {
             sleep(Duration::from_millis(700)).await;
@@ -105,7 +107,8 @@ impl Audit {
                     Err(_) => continue,
                 },
             };
-            // The request is queued before it is sent, so that it is also repeated during this attempt, or after a crash.
+            // The request is queued before it is sent, so that it is also repeated during this
+            // attempt, or after a crash.
             if !audit.borrow().applied_at.contains_key(&id) {
                 audit.borrow_mut().repeats.push_back((id, issued));
             }
@@ -128,7 +131,8 @@ impl Audit {
         }
     }
 
-    /// Reads the ledger, and follows its changes from there, until the replica ends. The reader sometimes pauses.
+    /// Reads the ledger, and follows its changes from there, until the replica ends. The reader
+    /// sometimes pauses.
     pub(crate) async fn follow_changes(audit: &RefCell<Self>, ledger: &Replica<Ledger>) {
         loop {
             sleep(Duration::from_millis(100)).await;
@@ -197,10 +201,12 @@ impl Audit {
         index
     }
 
-    /// Returns the first violation. Any time to live is safe if the agreed time between two commands never exceeds the true time from
-    /// the call of the first command until the second command is seen.
+    /// Returns the first violation. Any time to live is safe if the agreed time between two
+    /// commands never exceeds the true time from the call of the first command until the second
+    /// command is seen.
     pub(crate) fn check(&self) -> Result<(), String> {
-        // `lead_max` is the most by which the true time of a call has been ahead of the agreed time of its command.
+        // `lead_max` is the most by which the true time of a call has been ahead of the agreed time
+        // of its command.
         let (mut last_time, mut lead_max) = (Duration::ZERO, f64::MIN);
         for (change, seen) in self.changes.values() {
             let lead = |true_time: Duration| true_time.as_secs_f64() - change.time.as_secs_f64();

@@ -1,4 +1,5 @@
-//! Daemons on knet: links that fail alone or together, addresses that come late, other keys, and packets that are too long.
+//! Daemons on knet: links that fail alone or together, addresses that come late, other keys, and
+//! packets that are too long.
 //!
 //! The behaviour of corosync was observed with corosync 3.1.7 and libknet 1.25.
 
@@ -14,7 +15,8 @@ use ringwright_totem::{Instant, NodeId};
 use crate::patience::settings;
 use Implementation::{Corosync3_1_7 as COROSYNC, Ringwright as RINGWRIGHT};
 
-/// Returns a file for three nodes on knet; `links` are the first three numbers of the addresses of each link.
+/// Returns a file for three nodes on knet; `links` are the first three numbers of the addresses of
+/// each link.
 pub(crate) fn conf(links: &[&str], totem: &str) -> String {
     conf_for(3, links, totem)
 }

@@ -1,7 +1,7 @@
 //! Rings form, break and merge.
 //!
-//! Times are those of a ring of three with corosync's defaults: token 3.65 s, retransmission 0.869 s, hold 0.685 s,
-//! consensus 4.38 s, merge detection 0.2 s.
+//! Times are those of a ring of three with corosync's defaults: token 3.65 s, retransmission
+//! 0.869 s, hold 0.685 s, consensus 4.38 s, merge detection 0.2 s.
 
 use std::time::Duration;
 
@@ -53,8 +53,8 @@ fn a_lone_node_forms_a_ring_at_once() {
     assert!(!c.is_quorate(2));
 }
 
-/// Each node has just declared the other failed when their joins cross. If both answered at once, they would form thousands of
-/// rings a second.
+/// Each node has just declared the other failed when their joins cross. If both answered at once,
+/// they would form thousands of rings a second.
 #[apply(on_both_engines!)]
 fn nodes_that_declared_each_other_failed_merge() {
     let mut c = ScriptedCluster::new(2);
@@ -295,7 +295,8 @@ fn a_loaded_ring_survives_10_percent_loss() {
 
 #[apply(on_both_engines!)]
 fn merging_pairs_stop_answering_joins() {
-    // Four nodes in two pairs, each of which has declared a node of the other pair failed before they meet.
+    // Four nodes in two pairs, each of which has declared a node of the other pair failed before
+    // they meet.
     let mut c = ScriptedCluster::not_started(Settings::new(4, 3));
     for node in 1..=4 {
         c.start(node, Store::Lost);

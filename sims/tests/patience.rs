@@ -1,5 +1,5 @@
-//! Compares `patient` failure detection with the model of corosync. Under the same fault, a patient ring must not lose a node that corosync
-//! keeps, or report a loss earlier.
+//! Compares `patient` failure detection with the model of corosync. Under the same fault, a patient
+//! ring must not lose a node that corosync keeps, or report a loss earlier.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -63,7 +63,8 @@ const FAULTS: [FaultKind; 8] = {
 /// A fault only counts against ringwright if corosync does better in each of this many runs.
 const COROSYNC_RUNS: u32 = 24;
 
-/// The time from a fault to the first report of a loss, and whether nodes without a fault lost each other.
+/// The time from a fault to the first report of a loss, and whether nodes without a fault lost each
+/// other.
 #[derive(Clone, Copy, Debug)]
 struct Loss {
     after: Duration,
@@ -83,9 +84,11 @@ struct Case {
     length: Duration,
     /// The nodes that run corosync in the mixed ring.
     mixed: Vec<u32>,
-    /// A node that has two harmless pauses before the fault, which lengthen the adaptive timeouts on that node alone.
+    /// A node that has two harmless pauses before the fault, which lengthen the adaptive timeouts
+    /// on that node alone.
     paused: Option<u32>,
-    /// The time before these pauses. It decides whether libknet takes a link down for them, and so lengthens that link's timeout.
+    /// The time before these pauses. It decides whether libknet takes a link down for them, and so
+    /// lengthens that link's timeout.
     pause_phase: Duration,
 }
 
@@ -136,8 +139,9 @@ impl Case {
         }
     }
 
-    /// Returns the first loss that a fault of this length causes; `None` if no node reports the loss of another. A delay can keep corosync
-    /// from forming any ring while it lasts. That counts as the loss of the slow node after `token` and `consensus`.
+    /// Returns the first loss that a fault of this length causes; `None` if no node reports the
+    /// loss of another. A delay can keep corosync from forming any ring while it lasts. That counts
+    /// as the loss of the slow node after `token` and `consensus`.
     fn loss(&self, corosync: &[u32], length: Duration) -> Option<Loss> {
         let settings = settings(&self.conf, corosync, self.seed);
         let outage = settings.timing.token() + settings.timing.consensus();
@@ -150,7 +154,8 @@ impl Case {
             let pauses = [self.pause_phase, self.pause_phase + token]
                 .map(|start| Fault::new(FaultKind::Pause, node, start..start + token / 3));
             c.play(script_of(&pauses, c.settings(), &Link::default()));
-            // If libknet has taken a link down for a pause, the ring has to be whole again before the fault.
+            // If libknet has taken a link down for a pause, the ring has to be whole again before
+            // the fault.
             c.pass(pauses[1].time.end + outage);
         }
         let others: Vec<u32> = (1..=self.nodes).filter(|&it| it != self.victim).collect();
@@ -187,8 +192,9 @@ impl Case {
         })
     }
 
-    /// Returns each report of a loss. One case is left out in a mixed ring: a corosync node abandons a new ring that another corosync node
-    /// has just installed and left again for an excluded node's JOIN. The healthy nodes then lose each other whoever else is in the ring.
+    /// Returns each report of a loss. One case is left out in a mixed ring: a corosync node
+    /// abandons a new ring that another corosync node has just installed and left again for an
+    /// excluded node's JOIN. The healthy nodes then lose each other whoever else is in the ring.
     fn losses(&self, records: &[Record], began: Instant, corosync: &[u32]) -> Vec<Loss> {
         let is_healthy = |node: &NodeId| node.0 != self.victim;
         let is_mixed = corosync.len() < self.nodes as usize;
@@ -213,8 +219,8 @@ impl Case {
         losses
     }
 
-    /// Returns the losses in rings of corosync alone: first with the fault longer by [`Self::spread`], then at other moments and with other
-    /// lengths within the spread.
+    /// Returns the losses in rings of corosync alone: first with the fault longer by
+    /// [`Self::spread`], then at other moments and with other lengths within the spread.
     fn corosync(&self) -> impl Iterator<Item = Loss> {
         let all: Vec<u32> = (1..=self.nodes).collect();
         let timing = settings(&self.conf, &[], 0).timing;
@@ -234,7 +240,8 @@ impl Case {
         })
     }
 
-    /// Compares a ring of ringwright and a mixed ring with a ring of corosync. Returns a description of each that does worse.
+    /// Compares a ring of ringwright and a mixed ring with a ring of corosync. Returns a
+    /// description of each that does worse.
     fn comparisons_lost(&self) -> Vec<String> {
         let compare = |corosync: &[u32]| {
             let ours = self.loss(corosync, self.length)?;
@@ -256,8 +263,8 @@ impl Case {
             .collect()
     }
 
-    /// Returns by how much the length of a fault that corosync survives can vary. It depends on where the idle token is, on its
-    /// retransmissions, and on knet's pings.
+    /// Returns by how much the length of a fault that corosync survives can vary. It depends on
+    /// where the idle token is, on its retransmissions, and on knet's pings.
     fn spread(&self) -> Duration {
         let timing = settings(&self.conf, &[], 0).timing;
         match self.fault {
@@ -282,8 +289,9 @@ fn no_fault_costs_a_patient_ring_more_than_corosync() {
     assert!(worse.is_empty(), "{}", worse.join("\n"));
 }
 
-/// A node that has been paused has a long answer timeout. It must not assume that the deaf node has waited as long before its report.
-/// corosync 3.1.7 keeps the deaf node for at least 3.3 s with this file.
+/// A node that has been paused has a long answer timeout. It must not assume that the deaf node has
+/// waited as long before its report. corosync 3.1.7 keeps the deaf node for at least 3.3 s with
+/// this file.
 #[apply(on_both_engines!)]
 fn earlier_pauses_of_a_member_do_not_shorten_its_wait_for_a_deaf_node() {
     for (victim, paused) in [(1, 2), (2, 3), (3, 1)] {
@@ -304,7 +312,8 @@ fn earlier_pauses_of_a_member_do_not_shorten_its_wait_for_a_deaf_node() {
     }
 }
 
-/// Asserts that no healthy nodes lose each other for these lengths of a fault, unless they may among corosync nodes alone.
+/// Asserts that no healthy nodes lose each other for these lengths of a fault, unless they may
+/// among corosync nodes alone.
 fn assert_no_split(
     nodes: u32,
     totem: &str,
@@ -341,7 +350,8 @@ fn assert_no_split(
     assert!(split.len() <= allowed, "{split:?}");
 }
 
-/// libknet resumes using a link much later than ringwright does, so the returning node hears all members except corosync.
+/// libknet resumes using a link much later than ringwright does, so the returning node hears all
+/// members except corosync.
 #[apply(on_both_engines!)]
 fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     let totem = "token: 1000\ntoken_coefficient: 0";
@@ -349,7 +359,8 @@ fn a_node_that_returns_gives_way_to_a_corosync_that_it_does_not_hear_yet() {
     assert_no_split(5, totem, &[4, 5], (FaultKind::ReceiveOnly, 3), 900..1500);
 }
 
-/// Without the wait, corosync would adopt the node's exclusion of the other member, whose link isn't up yet.
+/// Without the wait, corosync would adopt the node's exclusion of the other member, whose link
+/// isn't up yet.
 #[apply(on_both_engines!)]
 fn a_node_whose_outage_ends_late_waits_for_its_links() {
     assert_no_split(
@@ -387,7 +398,8 @@ fn a_corosync_that_answers_late_gives_way() {
     );
 }
 
-/// The slow node's JOIN reaches some members just after they have installed a ring, and the others just before.
+/// The slow node's JOIN reaches some members just after they have installed a ring, and the others
+/// just before.
 #[apply(long_on_both_engines!)]
 fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     assert_no_split(
@@ -399,7 +411,8 @@ fn a_join_that_overtakes_the_last_token_of_recovery_waits_for_it() {
     );
 }
 
-/// The corosync node that can't receive has missed the commit token. It receives again just before it gives up on the other corosync node.
+/// The corosync node that can't receive has missed the commit token. It receives again just before
+/// it gives up on the other corosync node.
 #[apply(on_both_engines!)]
 fn a_corosync_that_has_passed_on_the_commit_token_is_not_taken_for_dead() {
     assert_no_split(

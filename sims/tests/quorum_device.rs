@@ -1,8 +1,8 @@
 //! Clusters with a quorum device: which side of a cut has quorum, and for how long two sides have
 //! it when the vote moves.
 //!
-//! Expected results were observed with corosync 3.1.7, corosync-qdevice and corosync-qnetd 3.0.3, in network namespaces with the same
-//! cuts.
+//! Expected results were observed with corosync 3.1.7, corosync-qdevice and corosync-qnetd 3.0.3,
+//! in network namespaces with the same cuts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Nodes are added to and removed from the nodelist while the others run: every file is changed, then one reload applies to all.
+//! Nodes are added to and removed from the nodelist while the others run: every file is changed,
+//! then one reload applies to all.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -114,7 +115,8 @@ fn a_reload_changes_the_ring_at_most_once() {
     }
 }
 
-/// Only one file was changed. The others can't receive from the new node, so the ring has to continue without it.
+/// Only one file was changed. The others can't receive from the new node, so the ring has to
+/// continue without it.
 #[apply(on_both_engines!)]
 fn a_node_in_only_one_file_breaks_no_ring() {
     let mut c = three_of_four([OURS; 4]);
@@ -168,7 +170,8 @@ fn joins_and_leaves_under_load_lose_no_message() {
             c.pass(Duration::from_millis(10));
         }
     };
-    // corosync accepts no process before it has bound its address, so the join at its start was refused.
+    // corosync accepts no process before it has bound its address, so the join at its start was
+    // refused.
     let (node, pid, group) = (NodeId(1), 1, "all".to_owned());
     c.apply(&ScriptCommand::Join { node, pid, group });
     c.pass(Duration::from_millis(50));

@@ -137,7 +137,8 @@ fn a_seed_is_reproducible_on_the_event_queue() {
 
 #[test]
 fn a_seed_is_reproducible_on_the_production_loop() {
-    // turmoil is slow, so only every fourth scenario runs. `production_loop.rs` compares a few runs in more detail.
+    // turmoil is slow, so only every fourth scenario runs. `production_loop.rs` compares a few runs
+    // in more detail.
     let some = scenario::all().into_iter().step_by(4);
     run_twice(some, Engine::Turmoil, 1, &[Implementation::Ringwright]);
 }

@@ -1,5 +1,5 @@
-//! Tests of the sender lease: among ringwright's nodes, the right to send stays with a lone sender, and goes straight to any node that
-//! requests it.
+//! Tests of the sender lease: among ringwright's nodes, the right to send stays with a lone sender,
+//! and goes straight to any node that requests it.
 
 use std::time::Duration;
 
@@ -133,7 +133,8 @@ fn an_idle_token_rests_after_few_rotations() {
     assert!(tokens <= 5 * 8, "{tokens}");
 }
 
-/// Senders take turns and interrupt each other, while datagrams are lost, repeated and late. `RINGWRIGHT_SCHEDULES` sets how often.
+/// Senders take turns and interrupt each other, while datagrams are lost, repeated and late.
+/// `RINGWRIGHT_SCHEDULES` sets how often.
 #[apply(on_both_engines!)]
 fn senders_in_any_rhythm_get_one_order() {
     for seed in crate::seeds::selected(30) {

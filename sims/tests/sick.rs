@@ -1,5 +1,5 @@
-//! Members with partial network faults: the others still receive from them, but they receive nothing, receive only from some nodes, or
-//! receive late.
+//! Members with partial network faults: the others still receive from them, but they receive
+//! nothing, receive only from some nodes, or receive late.
 
 use std::time::Duration;
 
@@ -77,8 +77,8 @@ fn a_member_that_restarts_and_misses_another_goes_itself() {
     }
 }
 
-/// While a ring forms, two to four nodes stop hearing all but each other. They are still heard. Returns a description if healthy
-/// members were separated meanwhile.
+/// While a ring forms, two to four nodes stop hearing all but each other. They are still heard.
+/// Returns a description if healthy members were separated meanwhile.
 fn downlink_fails(seed: u64) -> Option<String> {
     let (mut rng, millis) = (Rng::new(seed), Duration::from_millis);
     let nodes = *rng.pick(&[6, 8, 8, 12, 20]);
@@ -215,7 +215,8 @@ fn a_backlog_on_narrow_links_costs_no_ring() {
     }
 }
 
-/// The queue holds 25 KB. If it only shrinks to that size after some traffic, long packets are already in flight.
+/// The queue holds 25 KB. If it only shrinks to that size after some traffic, long packets are
+/// already in flight.
 #[apply(on_both_engines!)]
 fn long_messages_pass_a_short_queue() {
     for (nodes, shared, corosync, bursts_before) in [
@@ -252,8 +253,8 @@ fn long_messages_pass_a_short_queue() {
     }
 }
 
-/// A cut is written as two digits: `12` means that node 2 doesn't receive from node 1. Each case leaves a majority whose nodes all hear
-/// each other.
+/// A cut is written as two digits: `12` means that node 2 doesn't receive from node 1. Each case
+/// leaves a majority whose nodes all hear each other.
 #[apply(long_on_both_engines!)]
 fn small_rings_give_way_to_a_majority_that_is_connected() {
     for (nodes, totem, gap, cuts) in [
@@ -274,7 +275,8 @@ fn small_rings_give_way_to_a_majority_that_is_connected() {
     }
 }
 
-/// Lets each node send once a second for a minute. Returns the seconds in which no quorate majority delivered anything.
+/// Lets each node send once a second for a minute. Returns the seconds in which no quorate majority
+/// delivered anything.
 pub(crate) fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> usize {
     let is_lost = |_: &u32| {
         let before: Vec<_> = (1..=nodes).map(|it| (it, c.delivered(it).len())).collect();
@@ -290,8 +292,8 @@ pub(crate) fn seconds_without_service(c: &mut ScriptedCluster, nodes: u32) -> us
     (0..60).filter(is_lost).count()
 }
 
-/// The excluded node isn't heard by a member, doesn't hear a member, or both. In the last case, two excluded nodes keep changing their
-/// lists.
+/// The excluded node isn't heard by a member, doesn't hear a member, or both. In the last case, two
+/// excluded nodes keep changing their lists.
 #[apply(on_both_engines!)]
 fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
     for (nodes, cuts, most) in [
@@ -312,7 +314,8 @@ fn attempts_to_join_over_a_broken_path_hardly_hold_up_a_patient_ring() {
     }
 }
 
-/// If the token carried all its retransmission requests, it would be long enough to be delayed like the messages.
+/// If the token carried all its retransmission requests, it would be long enough to be delayed like
+/// the messages.
 #[apply(on_both_engines!)]
 fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
     for (totem, late_len, victim) in [
@@ -339,7 +342,8 @@ fn a_token_with_many_requests_passes_a_path_that_holds_up_long_datagrams() {
     }
 }
 
-/// Returns true if a fast ring keeps all members while node 2 sends long messages over links that have just narrowed.
+/// Returns true if a fast ring keeps all members while node 2 sends long messages over links that
+/// have just narrowed.
 fn keeps_members_behind_queue(
     nodes: u32,
     shared: End,
@@ -369,7 +373,8 @@ fn keeps_members_behind_queue(
     since.iter().all(|it| it.members.len() == all.len())
 }
 
-/// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of copies.
+/// A deep queue holds up the answers to pings. Behind a short one, a message needs dozens of
+/// copies.
 #[apply(on_both_engines!)]
 fn a_fast_ring_keeps_its_members_during_slow_reassembly() {
     for (nodes, shared, queue, bursts_before, phase) in [
@@ -413,7 +418,8 @@ fn long_few_queues_cost_a_fast_ring_a_member() {
     assert!(lost <= most, "{lost} of 100");
 }
 
-/// The victim remembers a long rotation, and so expects the token later than the node that has restarted since.
+/// The victim remembers a long rotation, and so expects the token later than the node that has
+/// restarted since.
 #[apply(on_both_engines!)]
 fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() {
     let mut lost = Vec::new();
@@ -441,7 +447,8 @@ fn a_member_behind_a_queue_is_kept_by_a_watcher_that_expects_the_token_sooner() 
     assert_eq!(lost, []);
 }
 
-/// Under steady load every rotation carries messages, so no rotation shows the new latency by itself.
+/// Under steady load every rotation carries messages, so no rotation shows the new latency by
+/// itself.
 #[apply(on_both_engines!)]
 fn a_busy_ring_keeps_up_when_the_distance_grows() {
     for (nodes, totem, delay) in [
@@ -500,7 +507,8 @@ fn a_far_member_that_loses_a_few_datagrams_does_not_throttle_the_ring() {
     }
 }
 
-/// The representative's JOINs reach the members at different moments. The members once took turns at accepting them, and delivered nothing.
+/// The representative's JOINs reach the members at different moments. The members once took turns
+/// at accepting them, and delivered nothing.
 #[test]
 #[ignore = "takes a minute"]
 fn long_a_representative_that_becomes_distant_leaves_a_slow_ring_in_peace() {

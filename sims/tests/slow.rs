@@ -58,7 +58,8 @@ fn a_ring_forms_and_stays_however_long_a_rotation_takes() {
     }
 }
 
-/// The ring has only measured its own short rotations, so it gives the newcomer far less than a round trip for an answer.
+/// The ring has only measured its own short rotations, so it gives the newcomer far less than a
+/// round trip for an answer.
 #[apply(on_both_engines!)]
 fn a_distant_node_joins_a_ring_of_nearby_nodes() {
     for totem in [
@@ -73,7 +74,8 @@ fn a_distant_node_joins_a_ring_of_nearby_nodes() {
             c.leave(far).pass(ms(5000));
             c.link(&all, &[far], link.clone()).link(&[far], &all, link);
             let took = c.start(far, Store::Kept).until_one_ring();
-            // At 800 ms on knet, the median of 100 seeds is 20 s, and 97 of them take less than 25 s.
+            // At 800 ms on knet, the median of 100 seeds is 20 s, and 97 of them take less than
+            // 25 s.
             let limit = ms(if one_way == 800 { 25_000 } else { 20_000 });
             assert!(took < limit, "{took:?} at {one_way} ms, {totem:?}");
         }
@@ -95,7 +97,8 @@ fn no_ring_waits_for_slow_disks() {
         assert!(c.heal().until_one_ring() < ms(500));
         c.pass(Duration::from_mins(2));
     }
-    // A restarted node's ring sequence is beyond what the others have stored. They keep their old ring until their disks have caught up.
+    // A restarted node's ring sequence is beyond what the others have stored. They keep their old
+    // ring until their disks have caught up.
     c.crash(8).until_ring_of(&[1, 2, 3, 4, 5, 6, 7]);
     c.start(8, Store::Kept).pass(sync_time / 3);
     let message = c.multicast(1, 100);
@@ -145,7 +148,8 @@ fn a_burst_on_narrow_links_changes_no_ring() {
     }
 }
 
-/// After a kill, all processes have to run at once, and each waits for the processor again and again.
+/// After a kill, all processes have to run at once, and each waits for the processor again and
+/// again.
 #[apply(long_on_both_engines!)]
 fn a_busy_machine_loses_only_the_killed_node() {
     for seed in 0..3 {
@@ -169,8 +173,9 @@ fn a_busy_machine_loses_only_the_killed_node() {
     }
 }
 
-/// The delayed member hears one node before the others, and gives up on those. Or it replies to a suspicion that was withdrawn long ago, by
-/// a node that is now silent because it waits for its commit token.
+/// The delayed member hears one node before the others, and gives up on those. Or it replies to a
+/// suspicion that was withdrawn long ago, by a node that is now silent because it waits for its
+/// commit token.
 #[apply(long_on_both_engines!)]
 fn a_member_behind_a_queue_gets_no_healthy_one_excluded() {
     for seed in 1..=12 {

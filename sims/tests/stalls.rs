@@ -1,4 +1,5 @@
-//! A fast ring learns that a host stalls now and then, as virtual machines do, and takes a stalled host back at once.
+//! A fast ring learns that a host stalls now and then, as virtual machines do, and takes a stalled
+//! host back at once.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ fn stall(c: &mut ScriptedCluster, node: u32, length: Duration) -> &mut ScriptedC
         .resume(node)
 }
 
-/// Stalls one host twenty times, for `shortest` to 500 ms and 10 to 60 s apart. Returns the numbers of the stalls that changed the ring.
+/// Stalls one host twenty times, for `shortest` to 500 ms and 10 to 60 s apart. Returns the numbers
+/// of the stalls that changed the ring.
 fn harmful_stalls(nodes: u32, totem: &str, shortest: u64, seed: u64) -> Vec<u32> {
     let (mut c, mut rng) = (
         idle(settings(&conf(nodes, totem), &[], seed)),
@@ -98,7 +100,8 @@ fn a_stall_only_delays_the_detection_of_that_host_and_is_forgotten() {
     }
 }
 
-/// Source: five real daemons, which once kept a node out for 11 s after its packets were held for 1.3 s.
+/// Source: five real daemons, which once kept a node out for 11 s after its packets were held for
+/// 1.3 s.
 #[apply(long_on_both_engines!)]
 fn a_stalled_host_is_back_at_once_and_no_path_is_suspected() {
     for (nodes, totem) in CLUSTERS {

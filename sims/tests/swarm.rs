@@ -1,4 +1,5 @@
-//! Runs a few seeds of the swarm schedule, in which a healthy majority has to keep serving. The `replay` program runs longer sweeps.
+//! Runs a few seeds of the swarm schedule, in which a healthy majority has to keep serving. The
+//! `replay` program runs longer sweeps.
 
 use ringwright_sims::run::{self, PassedRun};
 use ringwright_sims::schedule::Schedule;

@@ -68,7 +68,8 @@ impl ValueFormatter for Simulated {
     }
 }
 
-/// Lets criterion report a time against the baseline `name`. With `replaces`, it then saves the time.
+/// Lets criterion report a time against the baseline `name`. With `replaces`, it then saves the
+/// time.
 pub(crate) fn report(figure: &Figure<'_>, directory: &Path, name: &str, replaces: bool) {
     let seconds = mean(&figure.values);
     // Criterion refuses a time of zero, and can't show that the views never agreed.

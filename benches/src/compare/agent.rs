@@ -1,6 +1,7 @@
 //! Runs one node of a membership library as a real process, over UDP.
 //!
-//! The module `real` starts this program again with the hidden command `agent` on each host, and reads the views that it prints.
+//! The module `real` starts this program again with the hidden command `agent` on each host, and
+//! reads the views that it prints.
 
 use std::io;
 use std::process::ExitCode;
@@ -64,7 +65,8 @@ impl Agent {
     }
 }
 
-/// Prints a new view. It goes to standard error, which is where the module `real` reads the daemons' logs too.
+/// Prints a new view. It goes to standard error, which is where the module `real` reads the
+/// daemons' logs too.
 pub(super) fn print_view(view: &[NodeId]) {
     let words: Vec<_> = view.iter().map(NodeId::to_string).collect();
     eprintln!("{VIEW} {}", words.join(" "));
@@ -80,7 +82,8 @@ async fn serve(me: NodeId, mut member: Box<dyn Member>) -> io::Result<()> {
     let (origin, mut out, mut buffer) = (Instant::now(), Outbox::default(), vec![0; 1 << 16]);
     out.wake_at(Duration::ZERO);
     loop {
-        // As in the simulation, the datagrams that have waited through a stall come before an overdue timeout.
+        // As in the simulation, the datagrams that have waited through a stall come before an
+        // overdue timeout.
         let input = tokio::select! {
             biased;
             _ = terminate.recv() => Input::Leave,

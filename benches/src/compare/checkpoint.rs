@@ -1,4 +1,5 @@
-//! Saves each run as soon as it has ended, so that a comparison that was interrupted or killed can go on later.
+//! Saves each run as soon as it has ended, so that a comparison that was interrupted or killed can
+//! go on later.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -23,7 +24,8 @@ pub(super) struct Checkpoint {
 }
 
 impl Checkpoint {
-    /// Opens the file of the comparison whose jobs have this digest. Another build of this program gets another file.
+    /// Opens the file of the comparison whose jobs have this digest. Another build of this program
+    /// gets another file.
     pub(super) fn open(directory: &Path, mut digest: Digest) -> io::Result<Self> {
         digest.bytes(format!("{:?}", std::env::current_exe()?.metadata()?.modified()?).as_bytes());
         let path = directory.join(format!("unfinished-{digest}.jsonl"));

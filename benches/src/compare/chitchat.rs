@@ -1,7 +1,8 @@
 //! chitchat, Quickwit's gossip with a phi accrual failure detector, as a [`Member`].
 //!
-//! chitchat is not sans-IO: it runs as a tokio task, and reads tokio's clock. So each simulated node has a runtime of its own, whose
-//! paused clock follows the simulation. chitchat takes its randomness from the system, so its runs don't repeat exactly.
+//! chitchat is not sans-IO: it runs as a tokio task, and reads tokio's clock. So each simulated
+//! node has a runtime of its own, whose paused clock follows the simulation. chitchat takes its
+//! randomness from the system, so its runs don't repeat exactly.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -30,14 +31,16 @@ use super::agent::print_view;
 use super::member::{Input, Member, Outbox, StartParameters, address, node_at};
 use super::protocol::Protocol;
 
-/// The time between two rounds of gossip. The crate has no public default; this is the one in its own tests.
+/// The time between two rounds of gossip. The crate has no public default; this is the one in its
+/// own tests.
 const GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The live nodes, as chitchat publishes them.
 type LiveNodes = watch::Receiver<BTreeMap<ChitchatId, NodeState>>;
 
 pub(super) fn protocol() -> Protocol {
-    // The detector starts by assuming a heartbeat every 5 s, and gets faster as real ones outweigh that assumption.
+    // The detector starts by assuming a heartbeat every 5 s, and gets faster as real ones outweigh
+    // that assumption.
     let waits = Waits {
         warm_up: Duration::from_mins(2),
         ..Waits::default()
@@ -87,7 +90,8 @@ async fn spawn(
     Ok((handle, live))
 }
 
-/// Returns the live nodes in ascending order. A node counts once, even while two of its generations are considered alive.
+/// Returns the live nodes in ascending order. A node counts once, even while two of its generations
+/// are considered alive.
 fn view(live: &mut LiveNodes) -> Vec<NodeId> {
     let live = live.borrow_and_update();
     let mut view: Vec<_> = live
@@ -99,7 +103,8 @@ fn view(live: &mut LiveNodes) -> Vec<NodeId> {
     view
 }
 
-/// Runs a node with chitchat's own UDP transport and a real clock, until a signal ends the process. chitchat has no leave message.
+/// Runs a node with chitchat's own UDP transport and a real clock, until a signal ends the process.
+/// chitchat has no leave message.
 fn run_natively(start: &StartParameters) -> io::Result<()> {
     Builder::new_current_thread()
         .enable_all()
@@ -125,8 +130,9 @@ thread_local! {
     static IN_FLIGHT: RefCell<BTreeMap<*const u8, RecvOutcome>> = RefCell::default();
 }
 
-/// A dummy datagram with the length of an encoded message, which crosses the simulated network in its place. chitchat 0.13 keeps its
-/// encoding private, so the message itself waits in [`IN_FLIGHT`].
+/// A dummy datagram with the length of an encoded message, which crosses the simulated network in
+/// its place. chitchat 0.13 keeps its encoding private, so the message itself waits in
+/// [`IN_FLIGHT`].
 struct Placeholder(Vec<u8>);
 
 impl Placeholder {
@@ -136,7 +142,8 @@ impl Placeholder {
         Bytes::from_owner(placeholder)
     }
 
-    /// Returns the message of a placeholder that has arrived. The network neither copies nor duplicates datagrams.
+    /// Returns the message of a placeholder that has arrived. The network neither copies nor
+    /// duplicates datagrams.
     fn take_message(bytes: &[u8]) -> RecvOutcome {
         let message = IN_FLIGHT.with_borrow_mut(|all| all.remove(&bytes.as_ptr()));
         message.expect("every datagram is a placeholder")
@@ -160,7 +167,8 @@ impl Drop for Placeholder {
 struct SimulatedSocket {
     /// The node's address.
     address: SocketAddr,
-    /// A socket of chitchat's in-memory transport. A message that it sends to itself is encoded and decoded, which gives its length.
+    /// A socket of chitchat's in-memory transport. A message that it sends to itself is encoded and
+    /// decoded, which gives its length.
     codec: Box<dyn Socket>,
     /// The messages that have arrived.
     incoming: UnboundedReceiver<RecvOutcome>,

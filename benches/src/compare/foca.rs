@@ -1,6 +1,7 @@
 //! Adapts foca, an implementation of the SWIM gossip protocol, to the trait [`Member`].
 //!
-//! foca is sans-IO already. This module runs its timers, and announces the node to its peers until it has joined.
+//! foca is sans-IO already. This module runs its timers, and announces the node to its peers until
+//! it has joined.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -19,7 +20,8 @@ use super::protocol::Protocol;
 /// The default time between two attempts of a new node to join.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The default time between two attempts of a node that has lost all members. It is foca's own period for announcements.
+/// The default time between two attempts of a node that has lost all members. It is foca's own
+/// period for announcements.
 const REANNOUNCE_INTERVAL: Duration = Duration::from_secs(30);
 
 pub(super) fn protocol() -> Protocol {
@@ -42,7 +44,8 @@ fn config(nodes: u32) -> Config {
     Config::new_lan(NonZeroU32::new(nodes).expect("a cluster has nodes"))
 }
 
-/// A node's identity. foca lets a node that was declared down return only under a new identity, so it has a generation.
+/// A node's identity. foca lets a node that was declared down return only under a new identity, so
+/// it has a generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Identity {
     /// The node's socket.
@@ -151,7 +154,8 @@ impl Member for Node {
     fn handle(&mut self, now: Duration, input: Input<'_>, out: &mut Outbox) {
         match input {
             Input::Timeout => self.on_timeout(now, out),
-            // foca refuses some datagrams from earlier generations. Its examples log that and go on.
+            // foca refuses some datagrams from earlier generations. Its examples log that and go
+            // on.
             Input::Datagram { bytes, .. } => drop(self.foca.handle_data(bytes, &mut self.runtime)),
             Input::Leave => self
                 .foca
@@ -171,7 +175,8 @@ impl Member for Node {
                 (self.next_announce, self.announce_interval) =
                     (None, self.start.scaled_timer(REANNOUNCE_INTERVAL));
             } else {
-                // foca stops its timers once it has lost all members. If every node did, nobody would ever look for the others.
+                // foca stops its timers once it has lost all members. If every node did, nobody
+                // would ever look for the others.
                 self.next_announce
                     .get_or_insert(now + self.announce_interval);
             }

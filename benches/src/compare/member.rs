@@ -1,6 +1,7 @@
 //! The interface between the comparison and a membership library.
 //!
-//! A library implements [`Member`]. The module `simulated` then runs it in virtual time, and `agent` as a real process.
+//! A library implements [`Member`]. The module `simulated` then runs it in virtual time, and
+//! `agent` as a real process.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -13,16 +14,19 @@ pub(super) const PORT: u16 = 7946;
 /// The address before that of node 1. Nodes have the addresses that the testbed gives its hosts.
 const ADDRESS_BASE: Ipv4Addr = Ipv4Addr::new(192, 168, 56, 1);
 
-/// One node of a membership protocol, without sockets or a clock. The same code runs in the simulation and over real UDP.
+/// One node of a membership protocol, without sockets or a clock. The same code runs in the
+/// simulation and over real UDP.
 pub trait Member {
-    /// Handles one input, and puts its effects into `out`. `now` is the time since an arbitrary origin, and never goes back.
+    /// Handles one input, and puts its effects into `out`. `now` is the time since an arbitrary
+    /// origin, and never goes back.
     fn handle(&mut self, now: Duration, input: Input<'_>, out: &mut Outbox);
 }
 
 /// Something that happens to a [`Member`].
 #[derive(Clone, Copy, Debug)]
 pub enum Input<'a> {
-    /// The node has just started, or the time of [`Outbox::wake_at`] has come. After a stall, it comes late.
+    /// The node has just started, or the time of [`Outbox::wake_at`] has come. After a stall, it
+    /// comes late.
     Timeout,
     /// A datagram has arrived.
     Datagram {
@@ -67,7 +71,8 @@ impl Outbox {
         self.timeout = Some(time);
     }
 
-    /// Reports the members that the node considers alive, including itself, in any order. Repeating a view has no effect.
+    /// Reports the members that the node considers alive, including itself, in any order. Repeating
+    /// a view has no effect.
     pub fn set_view(&mut self, members: impl IntoIterator<Item = NodeId>) {
         let mut view: Vec<_> = members.into_iter().collect();
         view.sort_unstable();
@@ -87,9 +92,11 @@ impl Outbox {
 pub struct StartParameters {
     /// This node.
     pub me: NodeId,
-    /// The number of nodes in the cluster, whose ids are 1 to `nodes`. Every protocol knows them all, as Totem does from its nodelist.
+    /// The number of nodes in the cluster, whose ids are 1 to `nodes`. Every protocol knows them
+    /// all, as Totem does from its nodelist.
     pub nodes: u32,
-    /// The time of this start in ms since 1970. It is higher after each restart, so it can serve as an incarnation number.
+    /// The time of this start in ms since 1970. It is higher after each restart, so it can serve as
+    /// an incarnation number.
     pub generation: u64,
     /// A seed for the node's random choices.
     pub seed: u64,
@@ -104,8 +111,8 @@ impl StartParameters {
         (1..=self.nodes).map(NodeId).filter(move |node| *node != me)
     }
 
-    /// Returns the length that a timer with this default has in this run. Pass every timer through it, so that the comparison can
-    /// sweep them.
+    /// Returns the length that a timer with this default has in this run. Pass every timer through
+    /// it, so that the comparison can sweep them.
     #[must_use]
     pub fn scaled_timer(&self, default: Duration) -> Duration {
         default * self.scale / 100

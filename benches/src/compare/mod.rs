@@ -1,8 +1,9 @@
-//! Compares membership protocols on the same simulated network and clock, under the same faults and seeds, and checks the simulation
-//! against real processes.
+//! Compares membership protocols on the same simulated network and clock, under the same faults and
+//! seeds, and checks the simulation against real processes.
 //!
-//! To add a protocol, implement [`Member`] and pass a [`Protocol`] to [`main`]. `examples/heartbeats.rs` does that.
-//! To compare its versions with each other, pass it to [`bench()`].
+//! To add a protocol, implement [`Member`] and pass a [`Protocol`] to [`main`].
+//! `examples/heartbeats.rs` does that. To compare its versions with each other, pass it to
+//! [`bench()`].
 
 mod agent;
 mod checkpoint;
@@ -35,10 +36,12 @@ pub use member::{Input, Member, Outbox, StartParameters};
 pub use protocol::Protocol;
 pub use ringwright_totem::NodeId;
 
-/// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and chitchat
+/// Compare how fast membership protocols converge: ringwright, a model of corosync, foca (SWIM) and
+/// chitchat
 ///
-/// All protocols run on the same simulated network and clock, under the same faults and seeds. The result is printed, and written as
-/// an HTML page with plots and as JSON. If a run is interrupted or killed, the same command goes on where it has stopped.
+/// All protocols run on the same simulated network and clock, under the same faults and seeds. The
+/// result is printed, and written as an HTML page with plots and as JSON. If a run is interrupted
+/// or killed, the same command goes on where it has stopped.
 #[derive(Debug, Parser)]
 #[command(
     name = "compare",
@@ -63,7 +66,8 @@ struct CommandLine {
         global = true
     )]
     out: PathBuf,
-    /// Run only part I of N; `auto` asks the job array of Slurm or Kubernetes. `merge` joins the parts
+    /// Run only part I of N; `auto` asks the job array of Slurm or Kubernetes. `merge` joins the
+    /// parts
     #[arg(long, value_name = "I/N", value_parser = Shard::parse)]
     shard: Option<Shard>,
     /// Runs at the same time [default: the number of cores; 8 for real processes]
@@ -86,7 +90,8 @@ enum Command {
     Agent(agent::Agent),
 }
 
-/// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca, chitchat and memberlist.
+/// Returns the built-in protocols: ringwright's two modes, the model of corosync, foca, chitchat
+/// and memberlist.
 #[must_use]
 pub fn protocols() -> Vec<Protocol> {
     let mut all = Protocol::totem_protocols().to_vec();
@@ -98,7 +103,8 @@ pub fn protocols() -> Vec<Protocol> {
     all
 }
 
-/// Runs the comparison as the command line says, with the built-in protocols and these `more`. `--help` lists the options.
+/// Runs the comparison as the command line says, with the built-in protocols and these `more`.
+/// `--help` lists the options.
 #[must_use]
 pub fn main(more: Vec<Protocol>) -> ExitCode {
     let mut all = protocols();

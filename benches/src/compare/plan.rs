@@ -1,6 +1,7 @@
 //! Turns the command line of the comparison into a list of jobs, and holds their results.
 //!
-//! The results are stored as results.json, so that shards can be merged and the report rebuilt without measuring again.
+//! The results are stored as results.json, so that shards can be merged and the report rebuilt
+//! without measuring again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -36,9 +37,11 @@ pub(super) enum Study {
     Sizes,
     /// Detection time against false exclusions, over a sweep of each protocol's timers
     TradeOff,
-    /// Real processes at each of --sizes, beside their simulation; needs root, an idle machine and over an hour
+    /// Real processes at each of --sizes, beside their simulation; needs root, an idle machine and
+    /// over an hour
     Real,
-    /// Only the simulated half of `real`, to merge with real results after the simulator has changed
+    /// Only the simulated half of `real`, to merge with real results after the simulator has
+    /// changed
     RealSimulated,
 }
 
@@ -53,7 +56,8 @@ pub(super) struct PlanOptions {
         default_value = "scenarios,sizes,trade-off"
     )]
     studies: Vec<Study>,
-    /// The protocols: fast, patient, corosync, foca, chitchat, memberlist (only in `real`), or a protocol that you have added [default: all]
+    /// The protocols: fast, patient, corosync, foca, chitchat, memberlist (only in `real`), or a
+    /// protocol that you have added [default: all]
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     protocols: Vec<String>,
     /// The scenarios; `ringwright bench convergence --help` describes them [default: see --studies]
@@ -62,10 +66,12 @@ pub(super) struct PlanOptions {
     /// The number of nodes in `scenarios` and `trade-off`; several numbers repeat them
     #[arg(long, value_name = "N", value_delimiter = ',', default_value = "5", value_parser = clap::value_parser!(u32).range(2..=4096))]
     nodes: Vec<u32>,
-    /// The numbers of nodes in `sizes` and `real`; rings end at 384 [default: 3,8,16,32; for `real` 3,8,16]
+    /// The numbers of nodes in `sizes` and `real`; rings end at 384 [default: 3,8,16,32; for `real`
+    /// 3,8,16]
     #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u32).range(2..=4096))]
     sizes: Vec<u32>,
-    /// Runs of each scenario; `sizes` takes a quarter as many, and above 8 nodes still fewer [default: 20; for `real` 3]
+    /// Runs of each scenario; `sizes` takes a quarter as many, and above 8 nodes still fewer
+    /// [default: 20; for `real` 3]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     /// Simulated hours for each point of the trade-off; a sixth of it without stalls
@@ -141,7 +147,8 @@ impl PlanOptions {
         Ok(all.iter().filter(is_chosen).collect())
     }
 
-    /// Returns all jobs. The long ones come first, so that no core is still busy with one when the others have finished.
+    /// Returns all jobs. The long ones come first, so that no core is still busy with one when the
+    /// others have finished.
     pub(super) fn jobs(&self, protocols: &[&Protocol]) -> Result<Vec<Job>, Failure> {
         let mut studies: BTreeSet<_> = self.studies.iter().copied().collect();
         if studies.contains(&Study::Real) {
@@ -196,8 +203,9 @@ impl PlanOptions {
             ));
         }
         let mut jobs: Vec<_> = jobs.into_iter().collect();
-        // The sort is stable, so the seeds of one protocol stay together, and shards get equal shares of them. Real clusters of all
-        // sizes are mixed, so that the large ones don't all compete for the cores at once.
+        // The sort is stable, so the seeds of one protocol stay together, and shards get equal
+        // shares of them. Real clusters of all sizes are mixed, so that the large ones don't all
+        // compete for the cores at once.
         jobs.sort_by_key(|job| {
             let (size, seed) = if job.study == Study::Real {
                 (0, job.trial.seed)
@@ -243,7 +251,8 @@ impl PlanOptions {
                 } else {
                     vec![profile]
                 };
-                // Packets are lost all the time, so their effect shows much sooner than that of rare stalls.
+                // Packets are lost all the time, so their effect shows much sooner than that of
+                // rare stalls.
                 let hours = |it: Profile| {
                     if it.stall_interval_s == 0 {
                         self.hours / 6.0
@@ -274,7 +283,8 @@ impl PlanOptions {
             .iter()
             .filter(|it| it.nodes_min() <= nodes as usize)
         {
-            // One scenario is enough to count the bytes of an idle cluster. Before a join, a node would be missing.
+            // One scenario is enough to count the bytes of an idle cluster. Before a join, a node
+            // would be missing.
             let counts_bytes = study != Study::Scenarios && scenario == Scenario::Kill;
             let idle_seconds = if counts_bytes { IDLE_SECONDS } else { 0 };
             trials.extend((0..seeds).map(|seed| Trial {
@@ -338,7 +348,8 @@ impl ProtocolInfo {
 pub(super) struct Results {
     /// The protocols, in the order of the tables.
     pub(super) protocols: Vec<ProtocolInfo>,
-    /// The shards that the runs are from, each with a digest of all jobs of the run that it is a part of.
+    /// The shards that the runs are from, each with a digest of all jobs of the run that it is a
+    /// part of.
     shards: Vec<(Part, u64)>,
     /// The number of runs that an interruption has prevented.
     pub(super) missing_runs: usize,
@@ -379,7 +390,8 @@ impl Results {
             .collect();
     }
 
-    /// Returns the shards that are missing. Only shards with the same digest, and so the same options, belong together.
+    /// Returns the shards that are missing. Only shards with the same digest, and so the same
+    /// options, belong together.
     pub(super) fn missing_shards(&self) -> Vec<Part> {
         let runs: BTreeSet<_> = self
             .shards

@@ -1,6 +1,8 @@
-//! The description of a protocol in the comparison: its name, its timers, and how its nodes are created.
+//! The description of a protocol in the comparison: its name, its timers, and how its nodes are
+//! created.
 //!
-//! A protocol is either a Totem ring, which `ringwright_sims` simulates, or a library behind the trait [`Member`].
+//! A protocol is either a Totem ring, which `ringwright_sims` simulates, or a library behind the
+//! trait [`Member`].
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -25,7 +27,8 @@ const FAST_CUT_MS: u32 = 220;
 const GOSSIP_CUT_MS: u32 = 5500;
 /// The same for corosync and ringwright's patient mode.
 const PATIENT_CUT_MS: u32 = 11_000;
-/// The trade-off scales each protocol's timers so that a cut takes about these times in ms. They include all protocols' defaults.
+/// The trade-off scales each protocol's timers so that a cut takes about these times in ms. They
+/// include all protocols' defaults.
 pub(super) const SWEPT_CUTS_MS: [u32; 6] =
     [110, FAST_CUT_MS, 660, 1980, GOSSIP_CUT_MS, PATIENT_CUT_MS];
 /// How often serf tries to reach a lost member.
@@ -41,13 +44,15 @@ pub(super) enum Kind {
         /// True for ringwright with fast failure detection.
         is_fast: bool,
     },
-    /// The program `serf`, which is built on memberlist. It is written in Go, so it can't be simulated.
+    /// The program `serf`, which is built on memberlist. It is written in Go, so it can't be
+    /// simulated.
     Serf,
     /// A library behind the trait [`Member`].
     Library {
         /// Creates a node.
         new: NewMember,
-        /// Runs a real node with the library's own sockets and clock. With `None`, a real node is a [`Member`] too.
+        /// Runs a real node with the library's own sockets and clock. With `None`, a real node is a
+        /// [`Member`] too.
         run_natively: Option<fn(&StartParameters) -> io::Result<()>>,
         /// How long trials wait at the default timers.
         waits: Waits,
@@ -68,12 +73,12 @@ pub struct Protocol {
 }
 
 impl Protocol {
-    /// Describes a library. `name` is a short word for options and tables, `about` says in a line what the library is and which timers
-    /// it has, and `new` creates a node each time that one starts. It is a plain function, so
-    /// each setting of a library needs a protocol of its own.
+    /// Describes a library. `name` is a short word for options and tables, `about` says in a line
+    /// what the library is and which timers it has, and `new` creates a node each time that one
+    /// starts. It is a plain function, so each setting of a library needs a protocol of its own.
     ///
-    /// Its clusters warm up for 10 s, and count as never converging after five minutes. The trade-off sweeps its timers from a fiftieth
-    /// to twice their defaults.
+    /// Its clusters warm up for 10 s, and count as never converging after five minutes. The
+    /// trade-off sweeps its timers from a fiftieth to twice their defaults.
     #[must_use]
     pub fn new(name: &str, about: &str, new: fn(&StartParameters) -> Box<dyn Member>) -> Self {
         Self::library(name, about, new, Waits::default(), None)
@@ -140,7 +145,8 @@ impl Protocol {
         }
     }
 
-    /// Returns the lengths of the timers in the trade-off, in percent of their defaults. Timers that a daemon refuses are left out.
+    /// Returns the lengths of the timers in the trade-off, in percent of their defaults. Timers
+    /// that a daemon refuses are left out.
     pub(super) fn scales(&self, nodes: u32) -> Vec<u32> {
         let is_accepted = |scale: &u32| match self.kind {
             Kind::Ring {
@@ -160,8 +166,8 @@ impl Protocol {
             .collect()
     }
 
-    /// Returns the seconds for which an idle cluster is observed, instead of the `usual` seconds. Simulating chitchat's shortest timers
-    /// would take longer than all the rest of the comparison.
+    /// Returns the seconds for which an idle cluster is observed, instead of the `usual` seconds.
+    /// Simulating chitchat's shortest timers would take longer than all the rest of the comparison.
     pub(super) fn idle_seconds(&self, usual: u32, scale: u32) -> u32 {
         /// The shortest timers that get the usual time, in percent.
         const AFFORDABLE: u32 = 12;
@@ -181,7 +187,8 @@ impl Protocol {
     /// Runs a trial in virtual time, on `nodes` nodes with the default timers.
     ///
     /// # Panics
-    /// Panics if a ring would have more than 384 nodes, or for memberlist, which only runs as real processes.
+    /// Panics if a ring would have more than 384 nodes, or for memberlist, which only runs as real
+    /// processes.
     #[must_use]
     pub fn simulate(&self, nodes: u32, trial: &Trial) -> Measurement {
         trial.run(
@@ -250,7 +257,8 @@ pub(super) fn ring_conf(is_fast: bool, nodes: u32, scale: u32, first: Ipv4Addr) 
             detection.hold_limit,
         ]
         .map(|it| it.as_millis());
-        // Operators lengthen `detect_unreachable`, so it also gets the pulse's share. `detect_silence` follows `token` by itself.
+        // Operators lengthen `detect_unreachable`, so it also gets the pulse's share.
+        // `detect_silence` follows `token` by itself.
         let kept_pulse = scaled(pulse).min(pulse);
         timers.extend([
             (

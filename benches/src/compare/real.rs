@@ -1,7 +1,8 @@
-//! Runs the comparison's trials on real processes, on hosts of the testbed, to validate the simulation.
+//! Runs the comparison's trials on real processes, on hosts of the testbed, to validate the
+//! simulation.
 //!
-//! It implements the same `Driver` trait as the simulations. Faults are signals and firewall rules, and the views are parsed from the
-//! processes' logs.
+//! It implements the same `Driver` trait as the simulations. Faults are signals and firewall rules,
+//! and the views are parsed from the processes' logs.
 #![expect(clippy::disallowed_methods, reason = "real processes run in real time")]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,16 +35,17 @@ pub(super) const JOBS_DEFAULT: NonZeroUsize = NonZeroUsize::new(8).unwrap();
 const HOSTS_MAX: u32 = 250;
 /// The interval at which the flag for Ctrl-C and the end of a turn are checked.
 const POLL: Duration = Duration::from_millis(100);
-/// The sections that are appended to the simulated corosync.conf for real daemons. Many daemons with real-time priority would starve the
-/// machine.
+/// The sections that are appended to the simulated corosync.conf for real daemons. Many daemons
+/// with real-time priority would starve the machine.
 const CONF_END: &str =
     "logging {\n to_stderr: yes\n to_syslog: no\n}\nsystem {\n sched_rr: no\n}\n";
 
 /// The time for which a cluster keeps its turn after it was changed.
 const TURN_LENGTH: Duration = Duration::from_secs(1);
 
-/// Many clusters run at once, but they take turns to create hosts, start processes and suffer faults. Each of these steps fills the
-/// cores for a moment, which would multiply another cluster's times of a few milliseconds.
+/// Many clusters run at once, but they take turns to create hosts, start processes and suffer
+/// faults. Each of these steps fills the cores for a moment, which would multiply another cluster's
+/// times of a few milliseconds.
 static TURN: Mutex<()> = Mutex::new(());
 
 fn wait_for_turn() -> MutexGuard<'static, ()> {
@@ -111,7 +113,8 @@ struct RealCluster<'a> {
     losses: BTreeMap<(NodeId, NodeId), u32>,
     /// The nodes whose hosts stand still.
     stalled: BTreeSet<NodeId>,
-    /// The zero of the cluster's clock. It is moved forward by the time spent waiting for a turn, so that this time doesn't count.
+    /// The zero of the cluster's clock. It is moved forward by the time spent waiting for a turn,
+    /// so that this time doesn't count.
     origin: Instant,
     /// The cluster's turn, if it has it, and when that turn ends.
     turn: Option<(MutexGuard<'static, ()>, Instant)>,
@@ -199,7 +202,8 @@ impl<'a> RealCluster<'a> {
             let mut members = BTreeSet::new();
             for line in log.lines().map_while(Result::ok) {
                 if let Some(change) = read_view(&line, &mut members) {
-                    // The trial may be over. The log is still read, so that the process never blocks on it.
+                    // The trial may be over. The log is still read, so that the process never
+                    // blocks on it.
                     let _ = sender.send((Instant::now(), node, change));
                 }
             }
@@ -216,8 +220,8 @@ impl<'a> RealCluster<'a> {
         kill(Pid::from_raw(id.expect("the node was started")), signal).expect("our own child");
     }
 
-    /// Stops or continues a process. Meanwhile the switch drops pings and TCP to its host, whose kernel would otherwise show that
-    /// the machine still runs. Datagrams wait in the socket.
+    /// Stops or continues a process. Meanwhile the switch drops pings and TCP to its host, whose
+    /// kernel would otherwise show that the machine still runs. Datagrams wait in the socket.
     fn set_stalled(&mut self, node: NodeId, is_stalled: bool) {
         if is_stalled {
             self.stalled.insert(node);
@@ -230,7 +234,8 @@ impl<'a> RealCluster<'a> {
         }
     }
 
-    /// Replaces the rules of the switch in one transaction, so that all links change at the same moment.
+    /// Replaces the rules of the switch in one transaction, so that all links change at the same
+    /// moment.
     fn drop_packets(&self) {
         let mut rules = String::from(
             "flush ruleset; add table bridge faults; add chain bridge faults links { type filter hook forward priority 0; }",
@@ -354,7 +359,8 @@ impl Drop for RealCluster<'_> {
     }
 }
 
-/// Returns the view that a line of a log announces. `members` is the view before that line, and is updated.
+/// Returns the view that a line of a log announces. `members` is the view before that line, and is
+/// updated.
 fn read_view(line: &str, members: &mut BTreeSet<NodeId>) -> Option<Change> {
     let ids = |text: &str| {
         text.split_whitespace()

@@ -1,7 +1,7 @@
 //! Simulates a cluster of a membership library in virtual time.
 //!
-//! It uses the same simulated network as the Totem rings of `ringwright_sims`, and implements their `Driver` trait, so that all protocols
-//! get the same trials.
+//! It uses the same simulated network as the Totem rings of `ringwright_sims`, and implements their
+//! `Driver` trait, so that all protocols get the same trials.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -16,11 +16,14 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::member::{Input, Member, NewMember, Outbox, PORT, StartParameters, ip};
 
-/// The time from the start of a process until its node runs. Source: the agents of foca and chitchat on the testbed.
+/// The time from the start of a process until its node runs. Source: the agents of foca and
+/// chitchat on the testbed.
 const START_TIME: Duration = Duration::from_millis(5);
-/// The time at which the simulation begins, in ms since 1970. Generations are then as long on the wire as real ones.
+/// The time at which the simulation begins, in ms since 1970. Generations are then as long on the
+/// wire as real ones.
 const EPOCH_MS: u64 = 1_800_000_000_000;
-/// The most timeouts that one node may have at the same instant. A node with more would keep the clock from advancing.
+/// The most timeouts that one node may have at the same instant. A node with more would keep the
+/// clock from advancing.
 const TIMEOUTS_AT_ONCE_MAX: u32 = 10_000;
 
 /// The process of one node.
@@ -184,7 +187,8 @@ impl Simulation {
     /// Handles the next arrival or timeout. Returns false if there is none until that time.
     fn step(&mut self, until: Duration) -> bool {
         let arrival = self.flights.next().map(|at| at.since(Instant::ZERO));
-        // A timeout is overdue after a stall. The datagrams that have waited then come first, which spares the node false suspicions.
+        // A timeout is overdue after a stall. The datagrams that have waited then come first, which
+        // spares the node false suspicions.
         let timeout = self.timeouts.first().map(|(at, _)| self.now.max(*at));
         let Some(next) = arrival
             .into_iter()

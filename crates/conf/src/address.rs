@@ -1,12 +1,14 @@
-//! Parses numeric IP addresses in the same way as the system's resolver, to which corosync passes every `ringN_addr`.
+//! Parses numeric IP addresses in the same way as the system's resolver, to which corosync passes
+//! every `ringN_addr`.
 //!
-//! The resolver accepts more forms than Rust's standard parser does, such as `10.1` and `010.0.0.1`. The nodelist and the lint rules use
-//! this module to tell an address from a host name.
+//! The resolver accepts more forms than Rust's standard parser does, such as `10.1` and
+//! `010.0.0.1`. The nodelist and the lint rules use this module to tell an address from a host
+//! name.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Parses a numeric address: IPv6, with an interface if link-local (`fe80::1%eth0`), or any IPv4 form of `inet_aton(3)`, where a
-/// leading 0 means octal.
+/// Parses a numeric address: IPv6, with an interface if link-local (`fe80::1%eth0`), or any IPv4
+/// form of `inet_aton(3)`, where a leading 0 means octal.
 pub(crate) fn parse_numeric(text: &str) -> Option<IpAddr> {
     if let Ok(address) = text.parse() {
         return Some(address);
@@ -20,9 +22,9 @@ pub(crate) fn parse_numeric(text: &str) -> Option<IpAddr> {
     }
 }
 
-/// Guesses the network to which an address belongs, because corosync.conf contains no netmasks. The result is the /24 prefix of an IPv4
-/// address, or the /64 prefix of an IPv6 address. Returns `None` for loopback and link-local IPv6 addresses, whose prefix says nothing
-/// about the network.
+/// Guesses the network to which an address belongs, because corosync.conf contains no netmasks. The
+/// result is the /24 prefix of an IPv4 address, or the /64 prefix of an IPv6 address. Returns
+/// `None` for loopback and link-local IPv6 addresses, whose prefix says nothing about the network.
 #[must_use]
 pub fn network(address: IpAddr) -> Option<u64> {
     match address {
@@ -33,7 +35,8 @@ pub fn network(address: IpAddr) -> Option<u64> {
     }
 }
 
-/// Parses one to four numbers, decimal, octal or hexadecimal. The last one fills the remaining bytes.
+/// Parses one to four numbers, decimal, octal or hexadecimal. The last one fills the remaining
+/// bytes.
 fn ipv4(text: &str) -> Option<Ipv4Addr> {
     let numbers: Vec<u64> = text.split('.').map(number).collect::<Option<_>>()?;
     let (last, first) = numbers.split_last()?;
@@ -45,7 +48,8 @@ fn ipv4(text: &str) -> Option<Ipv4Addr> {
     u32::try_from(high << bits | last).ok().map(Ipv4Addr::from)
 }
 
-/// Parses one part of an IPv4 address: hexadecimal after `0x`, octal after a leading `0`, and decimal otherwise.
+/// Parses one part of an IPv4 address: hexadecimal after `0x`, octal after a leading `0`, and
+/// decimal otherwise.
 fn number(text: &str) -> Option<u64> {
     let (digits, radix) = match text.strip_prefix("0x").or(text.strip_prefix("0X")) {
         Some(digits) => (digits, 16),

@@ -1,7 +1,9 @@
-//! The configuration as a flat map from dotted paths to typed values, which corosync calls the cmap.
+//! The configuration as a flat map from dotted paths to typed values, which corosync calls the
+//! cmap.
 //!
-//! The module `store` fills the map from a parsed document, and the typed [`Config`](crate::Config) is read from the map. Every entry
-//! remembers its location in the file, so that diagnostics can point to it.
+//! The module `store` fills the map from a parsed document, and the typed [`Config`](crate::Config)
+//! is read from the map. Every entry remembers its location in the file, so that diagnostics can
+//! point to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,15 +25,17 @@ pub struct Entry {
     pub(crate) schema_key: Option<&'static Key>,
 }
 
-/// The keys of a corosync.conf by path, such as `totem.interface.0.mcastport` or `nodelist.node.2.ring0_addr`.
+/// The keys of a corosync.conf by path, such as `totem.interface.0.mcastport` or
+/// `nodelist.node.2.ring0_addr`.
 ///
-/// Later keys replace earlier ones, and sections with the same name are merged. Nodes of a second `nodelist` override those of
-/// the first, from 0. Source: corosync 3.1.7 as measured.
+/// Later keys replace earlier ones, and sections with the same name are merged. Nodes of a second
+/// `nodelist` override those of the first, from 0. Source: corosync 3.1.7 as measured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cmap {
     /// The entries, by path.
     entries: BTreeMap<String, Entry>,
-    /// Location of each section's name, by path. If a section is repeated, this is its first occurrence.
+    /// Location of each section's name, by path. If a section is repeated, this is its first
+    /// occurrence.
     sections: BTreeMap<String, Span>,
     /// Paths of the keys that have an invalid value, and of the sections that could not be parsed.
     invalid: BTreeSet<String>,
@@ -105,7 +109,8 @@ impl Cmap {
             .map(|(path, entry)| (path.as_str(), entry))
     }
 
-    /// Returns the entries whose paths start with `prefix`, in the same order, with the rest of the path.
+    /// Returns the entries whose paths start with `prefix`, in the same order, with the rest of the
+    /// path.
     pub fn under<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a Entry)> {
         let from = self.entries.range::<str, _>((
             std::ops::Bound::Included(prefix),
@@ -114,13 +119,15 @@ impl Cmap {
         from.map_while(move |(path, entry)| Some((path.strip_prefix(prefix)?, entry)))
     }
 
-    /// Returns the location of the first section with this path, such as `totem` or `nodelist.node.1`.
+    /// Returns the location of the first section with this path, such as `totem` or
+    /// `nodelist.node.1`.
     #[must_use]
     pub fn section(&self, path: &str) -> Option<Span> {
         self.sections.get(path).copied()
     }
 
-    /// Returns the location to report for a path: its value, the innermost existing section, or the start of the file.
+    /// Returns the location to report for a path: its value, the innermost existing section, or the
+    /// start of the file.
     #[must_use]
     pub fn span_of(&self, path: &str) -> Span {
         if let Some(entry) = self.get(path) {

@@ -1,7 +1,7 @@
 //! The entry point [`parse`], and its result: the complete, typed configuration of a node.
 //!
-//! Parsing has four steps: split the text into a [`Document`], store its keys in a [`Cmap`], read the [`Config`] from that map, and run the
-//! checks that corosync makes at startup.
+//! Parsing has four steps: split the text into a [`Document`], store its keys in a [`Cmap`], read
+//! the [`Config`] from that map, and run the checks that corosync makes at startup.
 
 use std::fmt;
 use std::sync::Arc;
@@ -72,7 +72,8 @@ pub fn parse(name: &str, bytes: impl Into<Vec<u8>>) -> Parsed {
     let document = Document::read(name, bytes.into(), &mut report);
     let cmap = store::store(&document, &mut report);
     let config = Config::read(name, cmap);
-    // With unbalanced braces, keys end up in the wrong sections, and further diagnostics would be noise.
+    // With unbalanced braces, keys end up in the wrong sections, and further diagnostics would be
+    // noise.
     if document.is_balanced() {
         unknown::check(&document, &mut report);
         checks::run(&config, &mut report);
@@ -104,7 +105,8 @@ impl Parsed {
     ///
     /// # Errors
     ///
-    /// Fails if at least one error applies to that version. Diagnostics that only apply to later versions are left out.
+    /// Fails if at least one error applies to that version. Diagnostics that only apply to later
+    /// versions are left out.
     pub fn accepted_by(mut self, version: CorosyncVersion) -> Result<Config, InvalidConfig> {
         self.diagnostics.retain(|found| found.since <= version);
         self.accepted()
@@ -127,7 +129,8 @@ impl fmt::Display for InvalidConfig {
 }
 
 impl Config {
-    /// Builds the typed configuration from the stored keys. Invalid values get their defaults; the checks report them separately.
+    /// Builds the typed configuration from the stored keys. Invalid values get their defaults; the
+    /// checks report them separately.
     pub(crate) fn read(file: &str, cmap: Cmap) -> Self {
         let nodes = nodelist::read(&cmap);
         Self {
@@ -146,7 +149,8 @@ impl Config {
         .with_numeric_addresses()
     }
 
-    /// Returns the location of the value at this [`Cmap`] path, or of the section that would contain it.
+    /// Returns the location of the value at this [`Cmap`] path, or of the section that would
+    /// contain it.
     #[must_use]
     pub fn span_of(&self, path: &str) -> Span {
         self.cmap.span_of(path)

@@ -1,7 +1,7 @@
 //! The settings for encryption and authentication, and the secret key that all nodes share.
 //!
-//! Only the knet transport can encrypt. This module says where the key comes from, but doesn't open the key file: the caller reads it and
-//! passes its contents to [`Key::new`].
+//! Only the knet transport can encrypt. This module says where the key comes from, but doesn't open
+//! the key file: the caller reads it and passes its contents to [`Key::new`].
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -14,7 +14,8 @@ use crate::{Cmap, Config};
 /// The default path of the key file. It doesn't depend on where corosync.conf is.
 const KEY_FILE: &str = "/etc/corosync/authkey";
 
-/// Defines an enum whose variants correspond to the allowed values of a key, with conversions from and to these values.
+/// Defines an enum whose variants correspond to the allowed values of a key, with conversions from
+/// and to these values.
 macro_rules! words {
     ($(#[$doc:meta])* $name:ident { $($(#[$variant_doc:meta])* $variant:ident = $word:literal,)* }) => {
         $(#[$doc])*
@@ -85,7 +86,8 @@ words! {
     }
 }
 
-/// `crypto_cipher` and `crypto_hash`, or the equivalent of `secauth: on`: aes256 with sha256. Only supported by knet.
+/// `crypto_cipher` and `crypto_hash`, or the equivalent of `secauth: on`: aes256 with sha256. Only
+/// supported by knet.
 ///
 /// `crypto_model` selects corosync's crypto library and has no effect on the protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -123,7 +125,8 @@ impl Key {
     /// The valid lengths in bytes: no node starts with a shorter key, and excess bytes are ignored.
     pub const BYTES: RangeInclusive<u16> = 128..=4096;
 
-    /// Creates a key from the contents of a key file. Like corosync, ignores bytes after the first 4096; a trailing newline counts.
+    /// Creates a key from the contents of a key file. Like corosync, ignores bytes after the first
+    /// 4096; a trailing newline counts.
     ///
     /// # Errors
     ///
@@ -153,7 +156,8 @@ impl fmt::Debug for Key {
 impl Crypto {
     /// Reads the encryption settings. Returns `None` if neither a cipher nor a hash is enabled.
     pub(crate) fn read(cmap: &Cmap) -> Option<Self> {
-        // `secauth: on` only changes the defaults. An explicit `crypto_cipher` or `crypto_hash` overrides them.
+        // `secauth: on` only changes the defaults. An explicit `crypto_cipher` or `crypto_hash`
+        // overrides them.
         let secauth = cmap.text("totem.secauth") == Some("on");
         let (cipher, hash) = if secauth {
             (Cipher::Aes256, Hash::Sha256)
@@ -195,7 +199,8 @@ impl KeySource {
 mod tests {
     use super::*;
 
-    /// corosync 3.1.7 with a `key: TEXT` of 127 characters formed a ring with one whose key file had TEXT and a NUL byte.
+    /// corosync 3.1.7 with a `key: TEXT` of 127 characters formed a ring with one whose key file
+    /// had TEXT and a NUL byte.
     #[test]
     fn an_inline_key_is_nul_terminated() {
         let source = |keys: &str| {

@@ -1,6 +1,7 @@
 //! Errors and warnings about a configuration file, each with its location.
 //!
-//! Every stage of the parser adds its [`Diagnostic`]s to one `Report`, so that the user sees all problems of a file at once.
+//! Every stage of the parser adds its [`Diagnostic`]s to one `Report`, so that the user sees all
+//! problems of a file at once.
 
 use core::fmt;
 use std::sync::Arc;
@@ -30,7 +31,8 @@ impl fmt::Display for Severity {
 
 /// A diagnostic with location, describing what was found and what is allowed.
 ///
-/// `Display` prints one line, `corosync.conf:12:5: error: …`; showing the source text is left to the caller.
+/// `Display` prints one line, `corosync.conf:12:5: error: …`; showing the source text is left to
+/// the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Diagnostic {
     /// The severity.
@@ -45,7 +47,8 @@ pub struct Diagnostic {
     pub span: Span,
     /// Suggestion for how to fix it.
     pub help: Option<String>,
-    /// The first corosync version to which this diagnostic applies. Older versions accept some settings that 3.1.7 rejects or ignores.
+    /// The first corosync version to which this diagnostic applies. Older versions accept some
+    /// settings that 3.1.7 rejects or ignores.
     pub since: CorosyncVersion,
 }
 

@@ -1,7 +1,8 @@
 //! Lossless representation of a corosync.conf: every line with its bytes and location.
 //!
-//! This is the first stage of parsing. It classifies each line with the module `line`, and matches the braces. Because no byte is lost,
-//! `ringwright check --fix` can edit a file and keep its comments and layout.
+//! This is the first stage of parsing. It classifies each line with the module `line`, and matches
+//! the braces. Because no byte is lost, `ringwright check --fix` can edit a file and keep its
+//! comments and layout.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -13,8 +14,8 @@ use crate::{Diagnostic, Span, lookalike, schema};
 
 /// A lossless corosync.conf: the bytes of all [`Line`]s in order are the file.
 ///
-/// Sections can nest to any depth, so the tree is stored flat: each line refers to the line that opened its section. Source: the
-/// parser of corosync 3.1.7, as measured.
+/// Sections can nest to any depth, so the tree is stored flat: each line refers to the line that
+/// opened its section. Source: the parser of corosync 3.1.7, as measured.
 ///
 /// # Examples
 ///
@@ -44,7 +45,8 @@ pub struct Document {
 pub struct Line {
     /// The whole line including its newline.
     pub span: Span,
-    /// Index of the line that opened the enclosing section; `None` at the top level. A `}` belongs to the section it closes.
+    /// Index of the line that opened the enclosing section; `None` at the top level. A `}` belongs
+    /// to the section it closes.
     pub section: Option<usize>,
     /// The parsed content.
     pub kind: LineKind,
@@ -73,7 +75,8 @@ pub enum LineKind {
     },
     /// `}`
     Close,
-    /// `name { … }` on one line, which corosync rejects. Its content is skipped and a diagnostic reported.
+    /// `name { … }` on one line, which corosync rejects. Its content is skipped and a diagnostic
+    /// reported.
     OneLineSection {
         /// The name.
         name: Span,
@@ -83,7 +86,8 @@ pub enum LineKind {
 }
 
 impl Document {
-    /// Parses a file; `name` is used in diagnostics. Keeps all lines, including invalid ones, and reports all syntax errors.
+    /// Parses a file; `name` is used in diagnostics. Keeps all lines, including invalid ones, and
+    /// reports all syntax errors.
     #[must_use]
     pub fn parse(name: &str, bytes: impl Into<Vec<u8>>) -> (Self, Vec<Diagnostic>) {
         let mut report = Report::new(name);
@@ -146,7 +150,8 @@ impl Document {
         String::from_utf8_lossy(&self.bytes[span.range()])
     }
 
-    /// Returns the text of a span as a person would read it, with look-alike characters replaced by ASCII; see [`lookalike`].
+    /// Returns the text of a span as a person would read it, with look-alike characters replaced by
+    /// ASCII; see [`lookalike`].
     pub(crate) fn displayed_text(&self, span: Span) -> String {
         let bytes = self.bytes(span);
         if bytes.is_ascii() {
@@ -172,8 +177,8 @@ impl Document {
     }
 }
 
-/// The UTF-8 byte order mark, which some editors write at the start of a file. corosync 3.1.7 takes it for part of the first section's
-/// name, and therefore rejects the first key in that section.
+/// The UTF-8 byte order mark, which some editors write at the start of a file. corosync 3.1.7 takes
+/// it for part of the first section's name, and therefore rejects the first key in that section.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// The state of parsing a file line by line.
@@ -189,7 +194,8 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    /// Parses the line `raw`, which includes its newline and begins at byte offset `start` of the file.
+    /// Parses the line `raw`, which includes its newline and begins at byte offset `start` of the
+    /// file.
     fn parse_line(&mut self, raw: &[u8], start: usize) {
         let number = self.lines.len() + 1;
         let place = |range: core::ops::Range<usize>| Span {
@@ -209,11 +215,13 @@ impl Parser<'_> {
             self.report
                 .error("byte-order-mark", place(0..mark), message);
         }
-        // The rest of the line is parsed without the byte order mark, so its ranges must be shifted by the mark's length.
+        // The rest of the line is parsed without the byte order mark, so its ranges must be shifted
+        // by the mark's length.
         let place = |range: core::ops::Range<usize>| place(range.start + mark..range.end + mark);
         let content = line::read(&line[mark..], last).or_else(|bad| {
             self.report.error(bad.code, place(bad.at), bad.message);
-            // If it is clear what the line was meant to be, continue as if it were valid. This avoids follow-up errors.
+            // If it is clear what the line was meant to be, continue as if it were valid. This
+            // avoids follow-up errors.
             bad.recover_as.ok_or(())
         });
         let kind = match content {
@@ -286,10 +294,11 @@ impl Parser<'_> {
         }
     }
 
-    /// Finds top-level sections, such as `quorum`, that are nested in another section. They show where a `}` is probably missing.
+    /// Finds top-level sections, such as `quorum`, that are nested in another section. They show
+    /// where a `}` is probably missing.
     ///
-    /// The key of the result is the index of the line that opens the outer section. The value is the name and line number of the first such
-    /// section inside it.
+    /// The key of the result is the index of the line that opens the outer section. The value is
+    /// the name and line number of the first such section inside it.
     fn misplaced_top_sections(&self, bytes: &[u8]) -> BTreeMap<usize, (&'static str, usize)> {
         let mut misplaced = BTreeMap::new();
         for line in &self.lines {

@@ -1,7 +1,8 @@
 //! Keys that have an effect in corosync, but none in ringwright or in its simulation of corosync.
 //!
-//! A file with such keys is still accepted. [`Config::ignored_keys`] describes them, so that an operator who replaces corosync learns what
-//! changes. [`Config::unsimulated_keys`] names the keys that a prediction leaves out.
+//! A file with such keys is still accepted. [`Config::ignored_keys`] describes them, so that an
+//! operator who replaces corosync learns what changes. [`Config::unsimulated_keys`] names the keys
+//! that a prediction leaves out.
 
 use crate::watchdog::TIMEOUT_RANGE_S;
 use crate::{Config, Value};
@@ -132,13 +133,15 @@ impl Config {
         rows.map(|(key, _)| key.trim_end_matches('.')).collect()
     }
 
-    /// Describes each key or section that has an effect in corosync, but none in ringwright's daemon.
+    /// Describes each key or section that has an effect in corosync, but none in ringwright's
+    /// daemon.
     #[must_use]
     pub fn ignored_keys(&self) -> Vec<String> {
         let ignored = self.cmap.iter().filter_map(|(path, entry)| {
             let (key, harmless_values, why) = row(path)?;
             let value = written(&entry.value);
-            // `subsys` and `name` only identify their logging section. They aren't settings, so they need no notice.
+            // `subsys` and `name` only identify their logging section. They aren't settings, so
+            // they need no notice.
             let is_name = key.starts_with("logging.")
                 && matches!(path.rsplit('.').next(), Some("subsys" | "name"));
             (!is_name && !harmless_values.contains(&&*value))

@@ -1,7 +1,7 @@
 //! The settings of `transport: knet`: its links, their ping timers, and the addresses of all nodes.
 //!
-//! [`Config::knet`] collects them from several sections, for the code that starts the transport. Source: corosync.conf(5), and measurements
-//! of corosync 3.1.7 with libknet 1.25.
+//! [`Config::knet`] collects them from several sections, for the code that starts the transport.
+//! Source: corosync.conf(5), and measurements of corosync 3.1.7 with libknet 1.25.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -24,7 +24,8 @@ pub(crate) const PMTUD_INTERVAL_MAX_S: u32 = 86400;
 const COMPRESSION_THRESHOLD_DEFAULT: u32 = 100;
 const NET_MTU_DEFAULT: u32 = 65536;
 
-/// All settings that a node needs to run the knet transport. They are the same on all nodes of a cluster.
+/// All settings that a node needs to run the knet transport. They are the same on all nodes of a
+/// cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Knet {
     /// One to eight links, by number.
@@ -37,18 +38,20 @@ pub struct Knet {
     pub crypto: Option<Crypto>,
     /// `block_unlisted_ips`, default yes: drop pings from addresses that are not configured.
     pub block_unlisted: bool,
-    /// `knet_mtu`: the size of IP packets in bytes, on all paths. Default `None`: it is discovered for each path.
+    /// `knet_mtu`: the size of IP packets in bytes, on all paths. Default `None`: it is discovered
+    /// for each path.
     pub mtu: Option<u16>,
     /// `knet_pmtud_interval`, default 30 s: interval between discoveries of a path's MTU.
     pub pmtud_interval: Duration,
-    /// `netmtu`, default 65536: maximum size of a message in bytes, including 90 for headers; knet splits it into packets.
+    /// `netmtu`, default 65536: maximum size of a message in bytes, including 90 for headers; knet
+    /// splits it into packets.
     pub net_mtu: u32,
     /// `knet_compression_model` with its level and threshold; `None` to send messages uncompressed.
     pub compression: Option<Compression>,
 }
 
-/// A link: one of up to eight independent network paths between the nodes. Link N uses each node's `ringN_addr`, and the settings of the
-/// section `interface` with `linknumber: N`.
+/// A link: one of up to eight independent network paths between the nodes. Link N uses each node's
+/// `ringN_addr`, and the settings of the section `interface` with `linknumber: N`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     /// The number, 0 to 7.
@@ -57,15 +60,19 @@ pub struct Link {
     pub port: u16,
     /// `knet_transport`, default udp.
     pub protocol: LinkProtocol,
-    /// `knet_link_priority`, default 1. With [`LinkMode::Passive`], the usable link with the highest priority carries all messages.
+    /// `knet_link_priority`, default 1. With [`LinkMode::Passive`], the usable link with the
+    /// highest priority carries all messages.
     pub priority: u8,
-    /// `knet_ping_interval`, default `token` / (2 · `pong_count`): interval between pings, at least 1 ms.
+    /// `knet_ping_interval`, default `token` / (2 · `pong_count`): interval between pings, at least
+    /// 1 ms.
     pub ping_interval: Duration,
-    /// `knet_ping_timeout`, default `token` / `pong_count`: silence after which the link is down, at least 1 ms.
+    /// `knet_ping_timeout`, default `token` / `pong_count`: silence after which the link is down,
+    /// at least 1 ms.
     pub ping_timeout: Duration,
     /// `knet_ping_precision`, default 2048: number of pongs over which the latency is averaged.
     pub ping_precision: u32,
-    /// `knet_pong_count`, default 2: the number of pongs that a link that is down must receive. The pong after these brings it up.
+    /// `knet_pong_count`, default 2: the number of pongs that a link that is down must receive. The
+    /// pong after these brings it up.
     pub pong_count: u8,
 }
 
@@ -128,11 +135,13 @@ impl Config {
 
     /// Returns the settings of knet, or `None` if another transport is configured.
     ///
-    /// `resolve` must return the addresses of a host name in the resolver's order, or an empty list if the name doesn't exist.
+    /// `resolve` must return the addresses of a host name in the resolver's order, or an empty list
+    /// if the name doesn't exist.
     ///
     /// # Errors
     ///
-    /// Fails if a node has no usable address on a link, or if a link mixes IPv4 and IPv6. The error lists every such address.
+    /// Fails if a node has no usable address on a link, or if a link mixes IPv4 and IPv6. The error
+    /// lists every such address.
     pub fn knet(
         &self,
         mut resolve: impl FnMut(&str) -> Vec<IpAddr>,

@@ -1,7 +1,7 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Parser for corosync.conf that accepts and rejects the same files as corosync 3.1.7, except for ringwright's own keys. Every diagnostic
-//! has a location.
+//! Parser for corosync.conf that accepts and rejects the same files as corosync 3.1.7, except for
+//! ringwright's own keys. Every diagnostic has a location.
 //!
 //! Three layers that can be used independently:
 //! - [`Document`]: the file as lines with sections, keys and locations; lossless.
@@ -41,21 +41,25 @@
 //! assert_eq!((links[0].port, links[0].ping_timeout.as_millis()), (5405, 1500));
 //! ```
 //!
-//! [`Config::knet`] returns everything that a node needs to speak knet except the [`Key`], which the caller must read.
+//! [`Config::knet`] returns everything that a node needs to speak knet except the [`Key`], which
+//! the caller must read.
 //!
-//! Some keys are specific to ringwright; corosync accepts and ignores them. `totem.failure_detection` chooses how soon a silent
-//! node counts as failed, see [`ringwright_totem::ring::FailureDetection`]. `totem.detect_*` tune fast detection,
-//! see [`ringwright_totem::ring::timing::Detection`]. `quorum.two_node_semantics: strict` (the default) applies `two_node` to
-//! clusters of exactly two nodes, as documented in votequorum(5). `corosync` applies it to any partition of at most two nodes, as
-//! corosync 3.1.7 does.
+//! Some keys are specific to ringwright; corosync accepts and ignores them.
+//! `totem.failure_detection` chooses how soon a silent node counts as failed, see
+//! [`ringwright_totem::ring::FailureDetection`]. `totem.detect_*` tune fast detection, see
+//! [`ringwright_totem::ring::timing::Detection`]. `quorum.two_node_semantics: strict` (the default)
+//! applies `two_node` to clusters of exactly two nodes, as documented in votequorum(5). `corosync`
+//! applies it to any partition of at most two nodes, as corosync 3.1.7 does.
 //!
 //! The parser checks whether a node would start. [`lint`] finds what can stop or split the cluster.
 //!
-//! Parsing does no lookups. Left to check when starting a node: key files and log files that cannot be opened, unknown names in
-//! `uidgid`, names in the nodelist without an address ([`Config::resolve`]), and a host that is not in the nodelist
-//! ([`Config::local_node`]). `mcastaddr` must be an address; a name that resolves to one is rejected.
+//! Parsing does no lookups. Left to check when starting a node: key files and log files that cannot
+//! be opened, unknown names in `uidgid`, names in the nodelist without an address
+//! ([`Config::resolve`]), and a host that is not in the nodelist ([`Config::local_node`]).
+//! `mcastaddr` must be an address; a name that resolves to one is rejected.
 //!
-//! The daemon uses this crate to read its configuration, and `ringwright check` uses it to report problems before a node starts.
+//! The daemon uses this crate to read its configuration, and `ringwright check` uses it to report
+//! problems before a node starts.
 
 #![warn(clippy::missing_errors_doc)]
 

@@ -1,7 +1,7 @@
 //! Classifies a single line of corosync.conf, applying corosync's rules in the same order.
 //!
-//! The module `document` calls [`read`] for each line. For an invalid line, the result also says what the line was probably meant to be, so
-//! that parsing can continue.
+//! The module `document` calls [`read`] for each line. For an invalid line, the result also says
+//! what the line was probably meant to be, so that parsing can continue.
 
 use core::ops::Range;
 
@@ -47,7 +47,8 @@ pub(crate) struct BadLine {
     pub(crate) message: String,
     /// The offending bytes within the line.
     pub(crate) at: Range<usize>,
-    /// What the line was probably meant to be. Parsing continues as if it were that; `None` skips the line.
+    /// What the line was probably meant to be. Parsing continues as if it were that; `None` skips
+    /// the line.
     pub(crate) recover_as: Option<Content>,
 }
 
@@ -99,8 +100,9 @@ pub(crate) fn read(line: &[u8], last: bool) -> Result<Content, BadLine> {
 
 /// Handles a line with non-ASCII characters. `found` is the result of parsing its bytes literally.
 ///
-/// If look-alike characters make the line appear to be of another kind (a full-width `#` looks like a comment), this reports an error and
-/// recovers with the kind that a person would see. Look-alikes inside keys and values are checked later.
+/// If look-alike characters make the line appear to be of another kind (a full-width `#` looks like
+/// a comment), this reports an error and recovers with the kind that a person would see.
+/// Look-alikes inside keys and values are checked later.
 fn read_as_displayed(line: &[u8], found: Result<Content, BadLine>) -> Result<Content, BadLine> {
     let place = Span {
         end: line.len(),
@@ -146,7 +148,8 @@ fn content(line: &[u8]) -> Result<Content, BadLine> {
     }
 }
 
-/// Parses a line that has a `{` at offset `brace`. `text` is the line without surrounding whitespace.
+/// Parses a line that has a `{` at offset `brace`. `text` is the line without surrounding
+/// whitespace.
 fn parse_section_start(line: &[u8], text: Range<usize>, brace: usize) -> Result<Content, BadLine> {
     if text.start == brace {
         return Err(BadLine {

@@ -1,17 +1,20 @@
 //! Determines which entry of the nodelist describes the local host.
 //!
-//! All nodes usually share one corosync.conf, so the daemon must find its own entry, and with it its node id, by host name or address. The
-//! lint rules use the same search to check a file on a given host.
+//! All nodes usually share one corosync.conf, so the daemon must find its own entry, and with it
+//! its node id, by host name or address. The lint rules use the same search to check a file on a
+//! given host.
 
 use std::net::IpAddr;
 
 use crate::{Config, Node, address};
 
 impl Config {
-    /// Finds this host's node in the same way as corosync. Returns `None` if it is not in the nodelist.
+    /// Finds this host's node in the same way as corosync. Returns `None` if it is not in the
+    /// nodelist.
     ///
-    /// `hostname` is the host name (uname), `addresses` are the addresses of all interfaces in system order, including loopback,
-    /// and `resolve` returns the addresses of a name. The first match wins, and names take precedence over addresses.
+    /// `hostname` is the host name (uname), `addresses` are the addresses of all interfaces in
+    /// system order, including loopback, and `resolve` returns the addresses of a name. The first
+    /// match wins, and names take precedence over addresses.
     ///
     /// 1. A `name` or `ring0_addr` that equals the host name.
     /// 2. The same for the host name without its last part, repeatedly.
@@ -19,7 +22,8 @@ impl Config {
     /// 4. A `name` or `ring0_addr` that is one of the host's IPv4 addresses as text.
     /// 5. A `name` or `ring0_addr` that resolves to one of the host's addresses.
     ///
-    /// The only step of corosync that is omitted is the reverse lookup of the host's addresses, before 4.
+    /// The only step of corosync that is omitted is the reverse lookup of the host's addresses,
+    /// before 4.
     #[must_use]
     pub fn local_node(
         &self,

@@ -1,7 +1,9 @@
-//! Detects Unicode characters that look like ASCII or are invisible, such as no-break spaces copied from a web page.
+//! Detects Unicode characters that look like ASCII or are invisible, such as no-break spaces copied
+//! from a web page.
 //!
-//! corosync only understands ASCII, so a line that looks right can be rejected or misread. The parser uses this module to name the
-//! offending character, and `--fix` uses it to replace the character.
+//! corosync only understands ASCII, so a line that looks right can be rejected or misread. The
+//! parser uses this module to name the offending character, and `--fix` uses it to replace the
+//! character.
 
 use std::fmt;
 use std::ops::Range;
@@ -91,7 +93,8 @@ pub(crate) fn replacements(bytes: &[u8], start: usize) -> Vec<(Range<usize>, Str
     seen.collect()
 }
 
-/// Replaces look-alike whitespace and punctuation, but not letters, to detect the intended kind of line. Keeps the length.
+/// Replaces look-alike whitespace and punctuation, but not letters, to detect the intended kind of
+/// line. Keeps the length.
 pub(crate) fn masked(line: &[u8]) -> Vec<u8> {
     let mut masked = line.to_vec();
     for (at, character) in characters(line) {
@@ -155,7 +158,8 @@ fn appearance(character: Character) -> Option<Appearance> {
     }
 }
 
-/// Prints part of a sentence, such as "column 3 has a no-break space (U+00A0), which looks like a blank".
+/// Prints part of a sentence, such as "column 3 has a no-break space (U+00A0), which looks like a
+/// blank".
 impl fmt::Display for Lookalikes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (first, last) = (self.span.column, self.last_column);

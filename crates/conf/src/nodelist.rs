@@ -1,7 +1,7 @@
 //! The typed contents of the section `nodelist`: each node's id, name, addresses and votes.
 //!
-//! Numeric addresses are known right after parsing. Host names are only resolved when the caller passes a resolver to [`Config::resolve`],
-//! so parsing itself never does I/O.
+//! Numeric addresses are known right after parsing. Host names are only resolved when the caller
+//! passes a resolver to [`Config::resolve`], so parsing itself never does I/O.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,8 +17,9 @@ use crate::{Cmap, Config, InvalidConfig, IpVersion, Transport, address};
 pub struct Node {
     /// Position in the nodelist, starting at 0: the N of `nodelist.node.N` in the [`Cmap`].
     pub position: usize,
-    /// `nodeid`. If that key is missing, the transports udp and udpu generate the id from an IPv4 `ring0_addr`. `None` if there is no id
-    /// yet, for example because `ring0_addr` is a name that hasn't been resolved.
+    /// `nodeid`. If that key is missing, the transports udp and udpu generate the id from an IPv4
+    /// `ring0_addr`. `None` if there is no id yet, for example because `ring0_addr` is a name that
+    /// hasn't been resolved.
     pub id: Option<NodeId>,
     /// `name`.
     pub name: Option<String>,
@@ -49,7 +50,8 @@ impl Node {
         self.ring_addrs.values().next().map(String::as_str)
     }
 
-    /// Returns a label for messages: the node's name, otherwise its first address, otherwise its position.
+    /// Returns a label for messages: the node's name, otherwise its first address, otherwise its
+    /// position.
     #[must_use]
     pub fn label(&self) -> String {
         self.name
@@ -93,7 +95,8 @@ pub(crate) fn read(cmap: &Cmap) -> Vec<Node> {
 }
 
 impl IpVersion {
-    /// Selects the address that corosync would use among the addresses of a host name. Returns `None` if none is of an allowed family.
+    /// Selects the address that corosync would use among the addresses of a host name. Returns
+    /// `None` if none is of an allowed family.
     #[must_use]
     pub fn choose(self, addresses: &[IpAddr]) -> Option<IpAddr> {
         let first = |v4: bool| {
@@ -118,14 +121,16 @@ impl Config {
         self
     }
 
-    /// Resolves each `ring0_addr` that is a host name, and generates the node ids that depend on these addresses.
+    /// Resolves each `ring0_addr` that is a host name, and generates the node ids that depend on
+    /// these addresses.
     ///
-    /// `resolve` must return the addresses of a name in the resolver's order, or an empty list if the name doesn't exist.
+    /// `resolve` must return the addresses of a name in the resolver's order, or an empty list if
+    /// the name doesn't exist.
     ///
     /// # Errors
     ///
-    /// Fails if a node has no usable address or no valid, unique id, or if the addresses mix IPv4 and IPv6. The error lists all such nodes,
-    /// and the configuration must not be used afterwards.
+    /// Fails if a node has no usable address or no valid, unique id, or if the addresses mix IPv4
+    /// and IPv6. The error lists all such nodes, and the configuration must not be used afterwards.
     pub fn resolve(
         &mut self,
         mut resolve: impl FnMut(&str) -> Vec<IpAddr>,
@@ -154,7 +159,8 @@ impl Config {
         }
     }
 
-    /// Sets each node's address from its `ring0_addr`. With udp and udpu, a node without a `nodeid` gets its IPv4 address as its id.
+    /// Sets each node's address from its `ring0_addr`. With udp and udpu, a node without a `nodeid`
+    /// gets its IPv4 address as its id.
     fn assign_addresses(&mut self, resolve: &mut dyn FnMut(&str) -> Vec<IpAddr>) {
         let generates_ids = self.totem.transport != Transport::Knet;
         for node in &mut self.nodes {

@@ -1,7 +1,7 @@
 //! The typed settings of the section `quorum`.
 //!
-//! This module only translates keys into the options of `ringwright_totem`'s votequorum. Whether the options are consistent is checked in
-//! `checks::quorum`.
+//! This module only translates keys into the options of `ringwright_totem`'s votequorum. Whether
+//! the options are consistent is checked in `checks::quorum`.
 
 use ringwright_totem::quorum::{Algorithm, DeviceOptions, Options, TwoNode};
 
@@ -19,7 +19,8 @@ pub enum Provider {
     Ykd,
 }
 
-/// The section `quorum`. Use [`Config::quorum_options`] to get its options together with the votes of the nodes.
+/// The section `quorum`. Use [`Config::quorum_options`] to get its options together with the votes
+/// of the nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Quorum {
     /// The provider; `None` if the key is absent, in which case a node is always quorate.
@@ -91,8 +92,8 @@ impl Config {
         })
     }
 
-    /// Returns the reason why this file forces patient failure detection (corosync's timeouts), whichever clients run on the node. Returns
-    /// `None` if the file allows fast failure detection.
+    /// Returns the reason why this file forces patient failure detection (corosync's timeouts),
+    /// whichever clients run on the node. Returns `None` if the file allows fast failure detection.
     #[must_use]
     pub fn patient_cause(&self) -> Option<ringwright_totem::ring::Cause> {
         use ringwright_totem::ring::{Cause, FailureDetection};
@@ -105,8 +106,8 @@ impl Config {
             .or((is_auto && needs_no_majority).then_some(Cause::Quorum))
     }
 
-    /// Returns the options for votequorum, including the nodes with their votes. Before [`Config::resolve`], nodes with unknown
-    /// ids are missing.
+    /// Returns the options for votequorum, including the nodes with their votes. Before
+    /// [`Config::resolve`], nodes with unknown ids are missing.
     #[must_use]
     pub fn quorum_options(&self) -> Options {
         let nodes = self

@@ -1,7 +1,8 @@
 //! The rules for reloading the configuration of a running node.
 //!
-//! Some keys can't change while a node runs. [`Config::apply_reload`] keeps their old values and lists them, and
-//! [`Config::check_addresses`] rejects a file that moves a node to another address or id. The daemon calls both on a reload.
+//! Some keys can't change while a node runs. [`Config::apply_reload`] keeps their old values and
+//! lists them, and [`Config::check_addresses`] rejects a file that moves a node to another address
+//! or id. The daemon calls both on a reload.
 
 use std::collections::BTreeSet;
 
@@ -17,8 +18,9 @@ macro_rules! restart_only {
     };
 }
 
-/// Keys that keep their old value until the daemon restarts. corosync 3.1.7 treats the same keys in this way. We add `clear_node_high_bit`,
-/// because it changes node ids, and the keys for logging and the state directory.
+/// Keys that keep their old value until the daemon restarts. corosync 3.1.7 treats the same keys in
+/// this way. We add `clear_node_high_bit`, because it changes node ids, and the keys for logging
+/// and the state directory.
 const RESTART_ONLY: &[RestartOnly] = restart_only! { config:
     "totem.transport" => config.totem.transport,
     "totem.cluster_name" => config.totem.cluster_name,
@@ -55,8 +57,8 @@ const RESTART_ONLY: &[RestartOnly] = restart_only! { config:
 };
 
 impl Parsed {
-    /// Returns the configuration for a node that is already running. Unlike at startup, conflicting votequorum options are accepted:
-    /// votequorum resolves the conflict and reports how.
+    /// Returns the configuration for a node that is already running. Unlike at startup, conflicting
+    /// votequorum options are accepted: votequorum resolves the conflict and reports how.
     ///
     /// # Errors
     ///
@@ -71,14 +73,16 @@ impl Parsed {
 impl Config {
     /// Merges the reloaded file `new` into the running configuration `self`.
     ///
-    /// Returns the configuration that is now in effect, and the changed keys that only take effect after a restart, with their locations in
-    /// the new file. The caller must [resolve](Config::resolve) the host names of the result again.
+    /// Returns the configuration that is now in effect, and the changed keys that only take effect
+    /// after a restart, with their locations in the new file. The caller must
+    /// [resolve](Config::resolve) the host names of the result again.
     #[must_use]
     pub fn apply_reload(&self, new: &Self) -> (Self, Vec<(&'static str, Span)>) {
         let (mut merged, mut needs_restart) = (new.clone(), Vec::new());
         for (path, value) in RESTART_ONLY {
-            // Compare with the merged configuration, not with `new`: a value may be derived from a key that an earlier iteration has
-            // restored. For example, the multicast group is derived from the cluster name.
+            // Compare with the merged configuration, not with `new`: a value may be derived from a
+            // key that an earlier iteration has restored. For example, the multicast group is
+            // derived from the cluster name.
             if value(self) != value(&merged) {
                 needs_restart.push((*path, new.span_of(path)));
                 restore_entry(&self.cmap, path, &mut merged.cmap);
@@ -109,13 +113,14 @@ impl Config {
         changed.into_iter().collect()
     }
 
-    /// Checks that the reloaded configuration `new` changes neither the address nor the id of a listed node. Both configurations must be
-    /// [resolved](Config::resolve).
+    /// Checks that the reloaded configuration `new` changes neither the address nor the id of a
+    /// listed node. Both configurations must be [resolved](Config::resolve).
     ///
     /// # Errors
     ///
-    /// Fails if a node keeps its id but has another address (corosync rejects this too), or keeps its address but has another id. To make
-    /// such a change, the operator removes the node from the nodelist, reloads, and adds it again.
+    /// Fails if a node keeps its id but has another address (corosync rejects this too), or keeps
+    /// its address but has another id. To make such a change, the operator removes the node from
+    /// the nodelist, reloads, and adds it again.
     pub fn check_addresses(&self, new: &Self) -> Result<(), InvalidConfig> {
         let mut report = Report::new(&new.file);
         for node in &new.nodes {

@@ -1,20 +1,23 @@
-//! The CPU scheduling that the daemon requests from the kernel: `system.sched_rr` and `system.priority`.
+//! The CPU scheduling that the daemon requests from the kernel: `system.sched_rr` and
+//! `system.priority`.
 //!
-//! A node that waits too long for the CPU holds up the token and is taken for failed, so the default is real-time scheduling.
+//! A node that waits too long for the CPU holds up the token and is taken for failed, so the
+//! default is real-time scheduling.
 
 use crate::Cmap;
 
 /// The highest and lowest priority as nice values.
 const NICE: (i64, i64) = (-20, 19);
 
-/// Scheduling policy of the daemon. Source: corosync.conf(5), and corosync 3.1.7 for rejected values.
+/// Scheduling policy of the daemon. Source: corosync.conf(5), and corosync 3.1.7 for rejected
+/// values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scheduling {
-    /// `sched_rr: yes`, the default: real-time scheduling, ahead of all ordinary processes, or nice value -20 if that is not
-    /// permitted.
+    /// `sched_rr: yes`, the default: real-time scheduling, ahead of all ordinary processes, or nice
+    /// value -20 if that is not permitted.
     RealTime,
-    /// `sched_rr: no`: the nice value from `priority`, -20 (`max`) to 19 (`min`). Without `priority`, the nice value is not
-    /// changed.
+    /// `sched_rr: no`: the nice value from `priority`, -20 (`max`) to 19 (`min`). Without
+    /// `priority`, the nice value is not changed.
     Nice(Option<i8>),
 }
 

@@ -1,8 +1,10 @@
 //! The schema of corosync.conf: tables of all known sections and keys, with their types.
 //!
-//! The module `store` looks up each key here to parse its value, and `unknown` uses the tables to warn about misspelt and obsolete names.
+//! The module `store` looks up each key here to parse its value, and `unknown` uses the tables to
+//! warn about misspelt and obsolete names.
 //!
-//! Source: corosync.conf(5) and votequorum(5). Types, ranges and allowed values are those observed with corosync 3.1.7.
+//! Source: corosync.conf(5) and votequorum(5). Types, ranges and allowed values are those observed
+//! with corosync 3.1.7.
 
 use ringwright_totem::ring::FailureDetection;
 
@@ -47,7 +49,8 @@ impl Kind {
 /// The description of a known key.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Key {
-    /// The dotted path of the key, such as `totem.token`. `ringN_addr` stands for the address keys of all links.
+    /// The dotted path of the key, such as `totem.token`. `ringN_addr` stands for the address keys
+    /// of all links.
     pub(crate) path: &'static str,
     /// The type of the key's value.
     pub(crate) kind: Kind,
@@ -122,8 +125,8 @@ pub(crate) const TOP_LEVEL_SECTIONS: &[&str] = &[
     "service",
 ];
 
-/// Returns true if `name` is a typical section of corosync.conf, ignoring case. Tools use this to recognise a text as a corosync.conf, or
-/// as an excerpt from one.
+/// Returns true if `name` is a typical section of corosync.conf, ignoring case. Tools use this to
+/// recognise a text as a corosync.conf, or as an excerpt from one.
 #[must_use]
 pub fn is_section(name: &str) -> bool {
     let mut all = TOP_LEVEL_SECTIONS.iter().chain(&["node", "interface"]);
@@ -424,7 +427,8 @@ pub(crate) const KEYS: &[Key] = &[
 /// Values that corosync 2 accepted and corosync 3 rejects.
 const OLD_WORDS: &[(&str, &str)] = &[("totem.transport", "iba"), ("totem.crypto_cipher", "3des")];
 
-/// Given a value `text` that corosync 3.1.7 rejects for the key at `path`, returns the first version that rejects it.
+/// Given a value `text` that corosync 3.1.7 rejects for the key at `path`, returns the first
+/// version that rejects it.
 pub(crate) fn rejected_since(path: &str, text: &str) -> CorosyncVersion {
     if OLD_WORDS.contains(&(path, text)) {
         CorosyncVersion::KNET

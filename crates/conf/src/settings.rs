@@ -1,5 +1,5 @@
-//! Turns a parsed corosync.conf into the settings of a sans-IO node and of its links. Nothing here reads a file or resolves a name, so real
-//! nodes and the simulator share this code.
+//! Turns a parsed corosync.conf into the settings of a sans-IO node and of its links. Nothing here
+//! reads a file or resolves a name, so real nodes and the simulator share this code.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -34,7 +34,8 @@ pub enum ConfError {
         "totem.knet_compression_model: {0} is not supported: use none, zlib, lz4, lz4hc or zstd"
     )]
     Compression(String),
-    /// `crypto_cipher`, `crypto_hash` or `secauth` asks for encryption or authentication, which only knet has.
+    /// `crypto_cipher`, `crypto_hash` or `secauth` asks for encryption or authentication, which
+    /// only knet has.
     #[error("totem.crypto_cipher, crypto_hash and secauth need `transport: knet`")]
     Crypto,
     /// `provider: corosync_ykd` is not supported.
@@ -45,7 +46,8 @@ pub enum ConfError {
         "{0} is not supported, because it can make both sides of a split quorate: remove it on every node, and add or remove nodes by changing the nodelist and reloading"
     )]
     QuorumOption(&'static str),
-    /// This nodelist entry has a link-local IPv6 address, which is valid on one interface only: not supported.
+    /// This nodelist entry has a link-local IPv6 address, which is valid on one interface only: not
+    /// supported.
     #[error(
         "nodelist: {0} has a link-local address (fe80::…), which is not supported: use one that is valid on every interface"
     )]
@@ -67,7 +69,8 @@ pub enum ConfError {
     NetMtu(u32),
 }
 
-/// Returns the settings in a valid configuration that corosync supports and ringwright doesn't. Names in the nodelist need not be resolved.
+/// Returns the settings in a valid configuration that corosync supports and ringwright doesn't.
+/// Names in the nodelist need not be resolved.
 #[must_use]
 pub fn unsupported(config: &Config) -> Vec<ConfError> {
     let totem = &config.totem;
@@ -107,7 +110,8 @@ fn check_compression(config: &Config) -> Result<(), ConfError> {
     }
 }
 
-/// Returns the configuration of node `me` without its transport. Names in the configuration must have been resolved.
+/// Returns the configuration of node `me` without its transport. Names in the configuration must
+/// have been resolved.
 ///
 /// # Errors
 ///
@@ -171,7 +175,8 @@ pub struct UdpAddresses {
     pub group: Option<IpAddr>,
 }
 
-/// Returns the addresses that node `me` uses with `udp` or `udpu`. Names in the configuration must have been resolved.
+/// Returns the addresses that node `me` uses with `udp` or `udpu`. Names in the configuration must
+/// have been resolved.
 ///
 /// # Errors
 ///
@@ -203,8 +208,8 @@ pub fn udp_addresses(config: &Config, me: NodeId) -> Result<UdpAddresses, ConfEr
     Ok(UdpAddresses { own, nodes, group })
 }
 
-/// Returns the configuration of the links from node `me` to the other nodes, and its own address and port on each link. `token` is the
-/// ring's token timeout.
+/// Returns the configuration of the links from node `me` to the other nodes, and its own address
+/// and port on each link. `token` is the ring's token timeout.
 #[must_use]
 pub fn links_of(
     found: &crate::Knet,

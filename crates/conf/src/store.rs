@@ -1,7 +1,8 @@
-//! The second stage of parsing: converts a [`Document`] to the flat [`Cmap`] that corosync's parser would store.
+//! The second stage of parsing: converts a [`Document`] to the flat [`Cmap`] that corosync's parser
+//! would store.
 //!
-//! It walks the lines with a stack of open sections, parses each value according to the schema, and reproduces corosync's special cases,
-//! such as numbering the nodes by their position.
+//! It walks the lines with a stack of open sections, parses each value according to the schema, and
+//! reproduces corosync's special cases, such as numbering the nodes by their position.
 
 use crate::cmap::{Cmap, Entry};
 use crate::diagnostic::Report;
@@ -32,7 +33,8 @@ pub(crate) fn store(document: &Document, report: &mut Report) -> Cmap {
             LineKind::Blank | LineKind::Comment | LineKind::Invalid => {}
         }
     }
-    // A missing `}` has already been reported. Close the remaining sections, so that their buffered keys are stored too.
+    // A missing `}` has already been reported. Close the remaining sections, so that their buffered
+    // keys are stored too.
     while !store.open.is_empty() {
         store.close_section();
     }
@@ -67,10 +69,12 @@ enum SectionKind {
         /// The number of `node` sections that have been closed so far.
         nodes: usize,
     },
-    /// A section `node`. Its keys are stored under `nodelist.node.N`, where N is the number of nodes closed so far. As in corosync, a
-    /// section nested in a node also has this role, so closing it increments N too.
+    /// A section `node`. Its keys are stored under `nodelist.node.N`, where N is the number of
+    /// nodes closed so far. As in corosync, a section nested in a node also has this role, so
+    /// closing it increments N too.
     Node,
-    /// A section `interface`. Its keys are buffered until it is closed, because their paths contain the `linknumber`, which may come last.
+    /// A section `interface`. Its keys are buffered until it is closed, because their paths contain
+    /// the `linknumber`, which may come last.
     Interface {
         /// The buffered keys, each with its name.
         pairs: Vec<(String, Pair)>,
@@ -79,9 +83,11 @@ enum SectionKind {
     },
     /// A section `member`. Its keys are buffered in the enclosing `Interface`.
     Member,
-    /// A section `logger_subsys`. Its keys are buffered until it is closed, and then stored under the value of `subsys`.
+    /// A section `logger_subsys`. Its keys are buffered until it is closed, and then stored under
+    /// the value of `subsys`.
     Subsys(Vec<Pair>),
-    /// A section `logging_daemon`. Its keys are buffered until it is closed, and then stored under the value of `name`.
+    /// A section `logging_daemon`. Its keys are buffered until it is closed, and then stored under
+    /// the value of `name`.
     Daemon(Vec<Pair>),
     /// The section `uidgid`. Each key grants a user or group access to the daemon.
     Uidgid,
@@ -99,12 +105,15 @@ struct Store<'a> {
     cmap: Cmap,
     /// The stack of open sections, outermost first.
     open: Vec<OpenSection>,
-    /// The look-alike characters in the names of open sections, each with the section's depth. They are only reported at the first key
-    /// inside, because corosync accepts such a section but rejects its keys.
+    /// The look-alike characters in the names of open sections, each with the section's depth. They
+    /// are only reported at the first key inside, because corosync accepts such a section but
+    /// rejects its keys.
     lookalike_sections: Vec<(usize, lookalike::Lookalikes)>,
-    /// True if a `ringnumber` was seen. Interfaces then overwrite each other, which is reported separately.
+    /// True if a `ringnumber` was seen. Interfaces then overwrite each other, which is reported
+    /// separately.
     has_ringnumber: bool,
-    /// True if a second nodelist was seen. Its nodes overwrite the first, which is reported separately.
+    /// True if a second nodelist was seen. Its nodes overwrite the first, which is reported
+    /// separately.
     has_second_nodelist: bool,
 }
 
@@ -148,7 +157,8 @@ impl Store<'_> {
         }
     }
 
-    /// Determines the role of the section that is being opened, from its path and the enclosing section.
+    /// Determines the role of the section that is being opened, from its path and the enclosing
+    /// section.
     fn role(&mut self, path: &str, name: Span) -> SectionKind {
         let outer = self.open.last().map(|scope| &scope.role);
         match (path, outer) {
@@ -213,7 +223,8 @@ impl Store<'_> {
             })
     }
 
-    /// Reports look-alike characters in the names of a key and its sections: corosync does not store such keys.
+    /// Reports look-alike characters in the names of a key and its sections: corosync does not
+    /// store such keys.
     fn reject_lookalikes(&mut self, key: Span) {
         let lookalikes = lookalike::find(self.document.bytes(key), key);
         let names = self
@@ -264,7 +275,8 @@ impl Store<'_> {
     /// Stores a key of an ordinary section.
     fn store_plain_key(&mut self, section: &str, key: &str, pair: Pair) {
         let path = join(section, key);
-        // corosync stores a dotted key, such as `totem.token: 5` at the top level, under the expected path but as text.
+        // corosync stores a dotted key, such as `totem.token: 5` at the top level, under the
+        // expected path but as text.
         let row = if key.contains('.') {
             None
         } else {
@@ -352,7 +364,8 @@ impl Store<'_> {
         }
     }
 
-    /// Stores the buffered keys of an `interface` section under its link number, which is 0 by default.
+    /// Stores the buffered keys of an `interface` section under its link number, which is 0 by
+    /// default.
     fn store_interface(&mut self, pairs: &[(String, Pair)], members: &[Pair]) {
         let mut link = 0;
         for (key, pair) in pairs.iter().filter(|(key, _)| key == "linknumber") {
@@ -385,8 +398,9 @@ impl Store<'_> {
         self.store_logging_keys(&format!("logging.logger_subsys.{subsys}"), pairs);
     }
 
-    /// Stores the buffered keys of a `logging_daemon` section. Those for the daemon `corosync` are stored as if they were in `logging` or
-    /// `logger_subsys`; those for other daemons are stored under the daemon's name.
+    /// Stores the buffered keys of a `logging_daemon` section. Those for the daemon `corosync` are
+    /// stored as if they were in `logging` or `logger_subsys`; those for other daemons are stored
+    /// under the daemon's name.
     fn store_logging_daemon(&mut self, section: Span, pairs: &[Pair]) {
         let Some(name) = self.last_value(pairs, "name") else {
             let message = "`logging_daemon` needs a key `name` that names the daemon";
@@ -455,7 +469,8 @@ impl Store<'_> {
         }
     }
 
-    /// Warns if a key is set again with another value. The last one counts, also across sections with the same name.
+    /// Warns if a key is set again with another value. The last one counts, also across sections
+    /// with the same name.
     fn warn_if_overridden(&mut self, path: &str, new: &Entry) {
         let reported = path.starts_with("nodelist.node.") && self.has_second_nodelist
             || path.starts_with("totem.interface.") && self.has_ringnumber;
@@ -474,8 +489,9 @@ impl Store<'_> {
         }
     }
 
-    /// Parses a value according to the type of its key. Reports an invalid value and returns `None`, unless the value is only invalid
-    /// because of look-alike characters: then it reports these, and returns the intended value.
+    /// Parses a value according to the type of its key. Reports an invalid value and returns
+    /// `None`, unless the value is only invalid because of look-alike characters: then it reports
+    /// these, and returns the intended value.
     fn parse_value(&mut self, row: Option<&Key>, path: &str, pair: Pair) -> Option<Value> {
         let text = self.document.text(pair.value);
         let kind = row.map_or(Kind::Text, |row| row.kind);
@@ -513,8 +529,9 @@ impl Store<'_> {
         None
     }
 
-    /// Reports look-alike characters, quotes and trailing comments in a text value, all of which corosync takes literally. Returns the
-    /// intended value if it should replace the literal one, which is only the case for addresses.
+    /// Reports look-alike characters, quotes and trailing comments in a text value, all of which
+    /// corosync takes literally. Returns the intended value if it should replace the literal one,
+    /// which is only the case for addresses.
     fn check_text_value(
         &mut self,
         path: &str,

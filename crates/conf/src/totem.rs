@@ -1,7 +1,8 @@
-//! The typed settings of the section `totem`: the transport, the encryption, and the timeouts of the ring.
+//! The typed settings of the section `totem`: the transport, the encryption, and the timeouts of
+//! the ring.
 //!
-//! This module reads the timing keys as they are written. `ringwright_totem` derives the effective timeouts from them and from the number
-//! of nodes.
+//! This module reads the timing keys as they are written. `ringwright_totem` derives the effective
+//! timeouts from them and from the number of nodes.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -38,7 +39,8 @@ impl Transport {
         }
     }
 
-    /// Returns the first corosync version with this transport. Errors specific to knet do not apply to older versions.
+    /// Returns the first corosync version with this transport. Errors specific to knet do not apply
+    /// to older versions.
     pub(crate) fn since(self) -> CorosyncVersion {
         match self {
             Self::Udpu | Self::Udp => CorosyncVersion::FIRST,
@@ -53,7 +55,8 @@ impl fmt::Display for Transport {
     }
 }
 
-/// Address family to which names are resolved: `totem.ip_version`. Default `ipv6-4`, for udp `ipv4`.
+/// Address family to which names are resolved: `totem.ip_version`. Default `ipv6-4`, for udp
+/// `ipv4`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IpVersion {
     /// IPv4 only.
@@ -77,7 +80,8 @@ pub struct Totem {
     pub config_version: u64,
     /// Address family to which names are resolved.
     pub ip_version: IpVersion,
-    /// `netmtu` of udpu and udp, default 1500: maximum packet size in bytes, including IP and UDP headers.
+    /// `netmtu` of udpu and udp, default 1500: maximum packet size in bytes, including IP and UDP
+    /// headers.
     pub netmtu: u32,
     /// `block_unlisted_ips`, default yes: drop datagrams from senders outside the nodelist.
     pub block_unlisted_ips: bool,
@@ -98,8 +102,8 @@ pub struct Totem {
 pub struct Interface {
     /// `bindnetaddr` as configured. Has no effect, since the nodelist's address takes precedence.
     pub bindnetaddr: Option<String>,
-    /// The multicast group for udp: `mcastaddr`, or derived from the cluster name as in corosync. `None` with `broadcast`, or if
-    /// neither is set.
+    /// The multicast group for udp: `mcastaddr`, or derived from the cluster name as in corosync.
+    /// `None` with `broadcast`, or if neither is set.
     pub mcastaddr: Option<IpAddr>,
     /// `mcastport`, default 5405: the port used by all nodes.
     pub mcastport: u16,
@@ -190,7 +194,8 @@ impl Interface {
     }
 }
 
-/// Derives the default multicast group, 239.192.x.y or `ff15::x`, from a 16-bit hash of the cluster name.
+/// Derives the default multicast group, 239.192.x.y or `ff15::x`, from a 16-bit hash of the cluster
+/// name.
 fn default_multicast_group(cluster: &str, v6: bool) -> IpAddr {
     // C's char is signed on the platform where corosync was observed.
     let hash = cluster.bytes().fold(0i32, |hash, byte| {

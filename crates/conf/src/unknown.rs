@@ -1,7 +1,8 @@
-//! Warns about sections and keys that have no effect, because they are misspelt or left over from older versions.
+//! Warns about sections and keys that have no effect, because they are misspelt or left over from
+//! older versions.
 //!
-//! corosync ignores such names silently. This pass compares every name in the document with the schema, and suggests the closest known
-//! name.
+//! corosync ignores such names silently. This pass compares every name in the document with the
+//! schema, and suggests the closest known name.
 
 use crate::Span;
 use crate::diagnostic::Report;
@@ -127,14 +128,15 @@ fn check_key(section: &str, name: &str, place: Span, report: &mut Report) {
     }
 }
 
-/// Translates the path of a key in a subsection of `logging` to the path under which the schema lists it. These subsections accept the same
-/// keys as `logging` itself.
+/// Translates the path of a key in a subsection of `logging` to the path under which the schema
+/// lists it. These subsections accept the same keys as `logging` itself.
 fn logging_path(path: &str) -> String {
     match path
         .strip_prefix("logging.")
         .and_then(|rest| rest.split_once('.'))
     {
-        // The keys that name a subsection aren't in the schema. Any known key serves to suppress the warning.
+        // The keys that name a subsection aren't in the schema. Any known key serves to suppress
+        // the warning.
         Some(("logger_subsys", "subsys") | ("logging_daemon", "name" | "subsys")) => {
             "logging.debug".into()
         }
@@ -152,7 +154,8 @@ fn suggest(found: &mut crate::Diagnostic, near: Option<&str>) {
     }
 }
 
-/// Returns the known path that is at most two edits away (one for short names), or has the same name in another section.
+/// Returns the known path that is at most two edits away (one for short names), or has the same
+/// name in another section.
 fn nearest_known_path<'a>(
     path: &str,
     known: impl Iterator<Item = &'a str> + Clone,
@@ -168,7 +171,8 @@ fn nearest_known_path<'a>(
     if let Some(meant) = mistakes.find_map(|(_, meant)| known.clone().find(|it| it == meant)) {
         return Some(meant);
     }
-    // Allow only one edit for short names, which are close to too many other names. Use the longer of the two names to decide.
+    // Allow only one edit for short names, which are close to too many other names. Use the longer
+    // of the two names to decide.
     let allowed = |other: &str| {
         let meant = other.rsplit('.').next().unwrap_or(other);
         if name.len().max(meant.len()) < 6 {

@@ -1,4 +1,5 @@
-//! Parses the text of a value into the type that the schema gives its key, accepting the same forms as corosync.
+//! Parses the text of a value into the type that the schema gives its key, accepting the same forms
+//! as corosync.
 //!
 //! For an invalid value, it also describes what was expected and suggests a correction.
 
@@ -34,7 +35,8 @@ pub(crate) fn read(kind: Kind, text: &str) -> Result<Value, String> {
     })
 }
 
-/// Checks a value at the last occurrence of its key. Returns a description of the expected value, or `None` if it is valid.
+/// Checks a value at the last occurrence of its key. Returns a description of the expected value,
+/// or `None` if it is valid.
 pub(crate) fn invalid_word(kind: Kind, text: &str) -> Option<String> {
     match kind {
         Kind::LastWord(words) if !words.contains(&text) => Some(one_of(words)),
@@ -50,8 +52,8 @@ pub(crate) fn invalid_word(kind: Kind, text: &str) -> Option<String> {
     }
 }
 
-/// Suggests an obvious replacement for an invalid value: without quotes, unit or comment, in lower case, or another word for yes
-/// or no.
+/// Suggests an obvious replacement for an invalid value: without quotes, unit or comment, in lower
+/// case, or another word for yes or no.
 pub(crate) fn suggest_correction(key: &str, kind: Kind, text: &str) -> Option<String> {
     let (value, comment) = text.split_once('#').unwrap_or((text, ""));
     let bare = value
@@ -89,8 +91,8 @@ fn one_of(words: &[&str]) -> String {
     }
 }
 
-/// Parses a decimal number like C's strtol, with leading white space and sign, but nothing after it. Overflow gives a number out
-/// of range for all types.
+/// Parses a decimal number like C's strtol, with leading white space and sign, but nothing after
+/// it. Overflow gives a number out of range for all types.
 fn integer(text: &str) -> Option<i128> {
     let text = text.trim_start_matches([' ', '\t', '\n', '\x0b', '\x0c', '\r']);
     let digits = text.strip_prefix(['+', '-']).unwrap_or(text);

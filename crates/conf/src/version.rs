@@ -1,6 +1,7 @@
 //! Version numbers of corosync, and the versions at which its behaviour changed.
 //!
-//! Diagnostics and lint rules use them to report only what applies to the version that a cluster runs.
+//! Diagnostics and lint rules use them to report only what applies to the version that a cluster
+//! runs.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,16 +14,21 @@ pub struct CorosyncVersion(pub [u16; 3]);
 impl CorosyncVersion {
     /// The oldest supported version.
     pub(crate) const FIRST: Self = Self([2, 0, 0]);
-    /// The first version that uses a local loop when its interface is gone, instead of binding to 127.0.0.1.
+    /// The first version that uses a local loop when its interface is gone, instead of binding to
+    /// 127.0.0.1.
     pub(crate) const LOCAL_LOOP: Self = Self([2, 4, 5]);
-    /// The first version with knet and a mandatory nodelist, and without redundant rings and encryption for udpu and udp.
+    /// The first version with knet and a mandatory nodelist, and without redundant rings and
+    /// encryption for udpu and udp.
     pub(crate) const KNET: Self = Self([3, 0, 0]);
 
-    /// The first version whose libknet refuses ping timeouts below [`PING_TIMEOUT_MIN`](Self::PING_TIMEOUT_MIN).
+    /// The first version whose libknet refuses ping timeouts below
+    /// [`PING_TIMEOUT_MIN`](Self::PING_TIMEOUT_MIN).
     pub(crate) const PING_TIMEOUT_LIMITED: Self = Self([3, 1, 8]);
-    /// The shortest ping timeout that libknet accepts since [`PING_TIMEOUT_LIMITED`](Self::PING_TIMEOUT_LIMITED).
+    /// The shortest ping timeout that libknet accepts since
+    /// [`PING_TIMEOUT_LIMITED`](Self::PING_TIMEOUT_LIMITED).
     pub(crate) const PING_TIMEOUT_MIN: Duration = Duration::from_millis(200);
-    /// The first version after 3.1.10. Unless it is built with special options, it supports only knet with encryption.
+    /// The first version after 3.1.10. Unless it is built with special options, it supports only
+    /// knet with encryption.
     pub(crate) const ENCRYPTION_REQUIRED: Self = Self([3, 1, 11]);
 
     /// Returns the default token timeout for this number of nodes, in milliseconds.

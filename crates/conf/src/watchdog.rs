@@ -1,4 +1,5 @@
-//! The settings of the hardware watchdog: `resources.watchdog_device` and `resources.watchdog_timeout`.
+//! The settings of the hardware watchdog: `resources.watchdog_device` and
+//! `resources.watchdog_timeout`.
 //!
 //! The daemon feeds this device regularly, so that the host is reset if the daemon hangs.
 
@@ -13,8 +14,9 @@ pub(crate) const TIMEOUT_RANGE_S: RangeInclusive<u32> = 2..=120;
 const TIMEOUT_DEFAULT_S: u32 = 6;
 
 impl Config {
-    /// Returns the path of the watchdog device, and the time from its last feeding to the reset: 2 to 120 s, by default 6 s. `None` if
-    /// the path is missing, empty or `off`. Source: corosync.conf(5).
+    /// Returns the path of the watchdog device, and the time from its last feeding to the reset: 2
+    /// to 120 s, by default 6 s. `None` if the path is missing, empty or `off`. Source:
+    /// corosync.conf(5).
     #[must_use]
     pub fn watchdog(&self) -> Option<(&str, Duration)> {
         let device = self

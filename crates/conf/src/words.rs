@@ -1,4 +1,5 @@
-//! Enums for the knet keys whose value is one of a fixed set of words. The schema uses the same lists to validate these keys.
+//! Enums for the knet keys whose value is one of a fixed set of words. The schema uses the same
+//! lists to validate these keys.
 
 use std::fmt;
 

@@ -1,5 +1,6 @@
-//! Tests the checker on reduced versions of files that users have asked about, each with the findings that answer the question. Whether
-//! corosync starts with each file was observed with corosync 3.1.7 and corosync-qdevice 3.0.3.
+//! Tests the checker on reduced versions of files that users have asked about, each with the
+//! findings that answer the question. Whether corosync starts with each file was observed with
+//! corosync 3.1.7 and corosync-qdevice 3.0.3.
 
 use ringwright_conf::lint::{ClusterConfigs, Finding, fix, lint};
 use ringwright_conf::{Severity, parse};
@@ -25,7 +26,8 @@ const THREE: &[&str] = &[
     "name: n3\nring0_addr: 10.0.0.13",
 ];
 
-/// Returns the errors and warnings for the files of a cluster, without those that all of these files have.
+/// Returns the errors and warnings for the files of a cluster, without those that all of these
+/// files have.
 fn findings(files: &[&str]) -> Vec<Finding> {
     let names = ["a.conf", "b.conf", "c.conf"];
     let parsed = files

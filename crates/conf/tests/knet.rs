@@ -41,8 +41,8 @@ fn ip(text: &str) -> IpAddr {
     text.parse().expect(text)
 }
 
-/// The timers are those of `runtime.config.totem.interface.N` in the cmap of corosync 3.1.7 with the same file, priority and pong count are
-/// those that its libknet logged.
+/// The timers are those of `runtime.config.totem.interface.N` in the cmap of corosync 3.1.7 with
+/// the same file, priority and pong count are those that its libknet logged.
 #[test]
 fn timers_follow_from_the_token_as_in_corosync() {
     /// Number of the link, `knet_ping_interval`, `knet_ping_timeout`, priority, count of pongs.

@@ -1,7 +1,9 @@
-//! Tests every rule with the files in `data/lint/RULE`: a cluster with the fault (`fault.conf`, or `fault-a.conf`, `fault-b.conf`, … for
-//! several nodes), its findings (`fault.snap`), and a similar cluster without the fault (`clean*.conf`). `hosts` has the known names, as in
-//! /etc/hosts; `host` the machine and its addresses; `version` the version of corosync; `fault-a.key` the key for `fault-a.conf`, and
-//! `mode` its permission bits. `section-in-logger` has no directory: `src/store.rs` tests it.
+//! Tests every rule with the files in `data/lint/RULE`: a cluster with the fault (`fault.conf`, or
+//! `fault-a.conf`, `fault-b.conf`, … for several nodes), its findings (`fault.snap`), and a similar
+//! cluster without the fault (`clean*.conf`). `hosts` has the known names, as in /etc/hosts; `host`
+//! the machine and its addresses; `version` the version of corosync; `fault-a.key` the key for
+//! `fault-a.conf`, and `mode` its permission bits. `section-in-logger` has no directory:
+//! `src/store.rs` tests it.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -315,7 +317,8 @@ fn a_key_missing_on_one_node_is_reported() {
     assert_eq!(found([true, false, false]), Vec::<String>::new());
 }
 
-/// With `auto_tie_breaker`, corosync itself disables `two_node`, unless the tie breaker's node is invalid.
+/// With `auto_tie_breaker`, corosync itself disables `two_node`, unless the tie breaker's node is
+/// invalid.
 #[test]
 fn two_node_with_a_tie_breaker_is_reported_as_in_corosync() {
     let found = |keys: &str| -> Vec<&str> {
@@ -507,7 +510,8 @@ fn findings_match_the_version() {
     assert_eq!(rules(&off, Some("2.4.5")), ["unencrypted"]);
 }
 
-/// Files for corosync 2 as in SUSE's documentation and its manual page: encryption without knet, multicast without a nodelist.
+/// Files for corosync 2 as in SUSE's documentation and its manual page: encryption without knet,
+/// multicast without a nodelist.
 #[test]
 fn corosync_3_findings_do_not_apply_to_corosync_2() {
     let found = |conf: &str, version: &str| -> Vec<&str> {

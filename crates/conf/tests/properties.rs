@@ -1,4 +1,5 @@
-//! Arbitrary input is printed back unchanged and parsed without a panic, and all findings are inside the file.
+//! Arbitrary input is printed back unchanged and parsed without a panic, and all findings are
+//! inside the file.
 
 use proptest::prelude::*;
 use ringwright_conf::lint::{ClusterConfigs, KeyFile, LocalHost, fix, lint};

@@ -1,7 +1,7 @@
 //! Sets the transient node attributes that agents report, such as the result of a health check.
 //!
-//! As in Pacemaker's attrd, an attribute can have a dampening delay. A new value is only sent to the other members after that delay, so
-//! that a brief flap moves no resources.
+//! As in Pacemaker's attrd, an attribute can have a dampening delay. A new value is only sent to
+//! the other members after that delay, so that a brief flap moves no resources.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -16,7 +16,8 @@ use tracing::warn;
 
 use crate::control::resources::ClusterNode;
 
-/// The time between attempts to send a value while the cluster can't accept changes, for example without quorum.
+/// The time between attempts to send a value while the cluster can't accept changes, for example
+/// without quorum.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of attempts after which the value is discarded.
 const ATTEMPTS: u32 = 60;
@@ -27,7 +28,8 @@ type Key = (String, String);
 /// Values not yet sent to the other members, and the delay of each attribute.
 #[derive(Debug, Default)]
 pub(crate) struct Attributes {
-    /// The newest value of each attribute that is still waiting to be sent. It is shared with the tasks that send the values.
+    /// The newest value of each attribute that is still waiting to be sent. It is shared with the
+    /// tasks that send the values.
     pending: Rc<RefCell<BTreeMap<Key, String>>>,
     /// The last dampening delay that was given for each attribute name.
     delays: RefCell<BTreeMap<String, Duration>>,
@@ -48,8 +50,9 @@ pub(crate) struct SetRequest {
 }
 
 impl Attributes {
-    /// Sets an attribute after its dampening delay. Without a delay, all members have the value when this returns, unless the cluster can't
-    /// accept changes now; a background task then retries.
+    /// Sets an attribute after its dampening delay. Without a delay, all members have the value
+    /// when this returns, unless the cluster can't accept changes now; a background task then
+    /// retries.
     pub(crate) async fn set(
         &self,
         handle: &NodeHandle,
@@ -83,7 +86,8 @@ impl Attributes {
         let Some((known, exists)) = known.await? else {
             return Err(RequestError::Change(ChangeError::UnknownNode(node)));
         };
-        // The first change of an attribute, on any node, decides whether it is private. Agents rely on that.
+        // The first change of an attribute, on any node, decides whether it is private. Agents rely
+        // on that.
         if exists[0] || pending[0] || is_private && !exists[1] && !pending[1] {
             name.insert(0, PRIVATE);
         }
@@ -131,7 +135,8 @@ impl Attributes {
         delays.get(name).copied().unwrap_or_default()
     }
 
-    /// Adds the values that haven't been sent yet to `nodes`, so that an agent reads back what it has just written.
+    /// Adds the values that haven't been sent yet to `nodes`, so that an agent reads back what it
+    /// has just written.
     pub(crate) fn add_to(&self, nodes: &mut [ClusterNode]) {
         for ((node, name), value) in &*self.pending.borrow() {
             let Some(node) = nodes.iter_mut().find(|it| it.name == *node) else {

@@ -1,7 +1,7 @@
 //! Runs blocking calls on other threads.
 //!
-//! The main thread runs the ring, so a call that waits for a disk or another process there would delay the token and could get the node
-//! excluded.
+//! The main thread runs the ring, so a call that waits for a disk or another process there would
+//! delay the token and could get the node excluded.
 
 use std::panic::resume_unwind;
 

@@ -1,7 +1,7 @@
 //! Provides the Pacemaker commands that resource agents call, such as `crm_attribute`.
 //!
-//! They are symbolic links to `ringwright`, in a directory next to the control socket. That directory is only in the agents' `PATH`, so it
-//! doesn't hide an installed Pacemaker.
+//! They are symbolic links to `ringwright`, in a directory next to the control socket. That
+//! directory is only in the agents' `PATH`, so it doesn't hide an installed Pacemaker.
 
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, symlink};
@@ -14,7 +14,8 @@ use tracing::warn;
 use crate::control::COMMANDS;
 use crate::linux::agent::Paths;
 
-/// Creates the links, and returns the paths with which agents are run. If that fails, agents run without these commands.
+/// Creates the links, and returns the paths with which agents are run. If that fails, agents run
+/// without these commands.
 pub(crate) fn paths(control: &Path) -> Paths {
     let directory = control.with_extension("agents");
     let mut paths = Paths::default();
@@ -54,7 +55,8 @@ fn create_links(directory: &Path) -> io::Result<PathBuf> {
     Ok(program)
 }
 
-/// Creates the directory. An existing one must be writable by this user only, since agents run its contents as root.
+/// Creates the directory. An existing one must be writable by this user only, since agents run its
+/// contents as root.
 fn ensure_directory(directory: &Path) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {

@@ -94,7 +94,8 @@ pub(super) async fn find(
 ) -> Result<LocalNode, Failure> {
     let path = options.config.display();
     let mut warned = String::new();
-    // Unless this is the first file, read it again at once: it may have changed while the previous node was leaving its ring.
+    // Unless this is the first file, read it again at once: it may have changed while the previous
+    // node was leaving its ring.
     let mut seen = modified(&options.config).filter(|_| first);
     loop {
         let addresses = interfaces.borrow_and_update().usable_addresses();
@@ -192,7 +193,8 @@ async fn local_node(
     Ok(LocalNode { settings, config })
 }
 
-/// Returns this host's entry: the one named by `--name` or `--nodeid`, or else the one that matches its host name or addresses.
+/// Returns this host's entry: the one named by `--name` or `--nodeid`, or else the one that matches
+/// its host name or addresses.
 fn local_entry<'a>(
     options: &Options,
     config: &'a Config,
@@ -318,7 +320,8 @@ fn knet_keys(config: &Config) -> impl Iterator<Item = (String, CmapValue)> {
     keys.map(|(key, value)| (format!("runtime.config.totem.{key}"), value))
 }
 
-/// Replaces the name of a user or group by its id, as corosync does: `uidgid.config.uid.root` becomes `uidgid.config.uid.0`.
+/// Replaces the name of a user or group by its id, as corosync does: `uidgid.config.uid.root`
+/// becomes `uidgid.config.uid.0`.
 fn with_id(path: &str) -> String {
     let Some((kind, name)) = path
         .strip_prefix("uidgid.config.")

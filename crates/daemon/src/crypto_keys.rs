@@ -1,7 +1,8 @@
 //! Compares the encryption keys in the members' files before a reload.
 //!
-//! A member that switched to a different key would be cut off, and perhaps fenced. So the requesting node first asks all members for a
-//! fingerprint of their new key, through a process group, and refuses the reload if one differs.
+//! A member that switched to a different key would be cut off, and perhaps fenced. So the
+//! requesting node first asks all members for a fingerprint of their new key, through a process
+//! group, and refuses the reload if one differs.
 
 use std::time::Duration;
 
@@ -23,7 +24,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 enum Message {
     /// Asks all other members for their fingerprints.
     Request,
-    /// The fingerprint of the cipher, hash and key in the sender's files; `None` if the sender can't use its files.
+    /// The fingerprint of the cipher, hash and key in the sender's files; `None` if the sender
+    /// can't use its files.
     Fingerprint(Option<u32>),
 }
 

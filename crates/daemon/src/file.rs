@@ -1,7 +1,9 @@
-//! The corosync.conf of a running node, and the checks that a changed file must pass before it is applied.
+//! The corosync.conf of a running node, and the checks that a changed file must pass before it is
+//! applied.
 //!
-//! A reload must never split the cluster or leave the node unable to restart. So a file is rejected if, for example, it changes a node's
-//! address, or changes the key on this node alone. The module `reload` decides when to reload.
+//! A reload must never split the cluster or leave the node unable to restart. So a file is rejected
+//! if, for example, it changes a node's address, or changes the key on this node alone. The module
+//! `reload` decides when to reload.
 
 use std::cell::RefCell;
 use std::net::IpAddr;
@@ -29,9 +31,11 @@ pub(crate) struct ConfigFile {
     me: NodeId,
     /// The configuration that is in effect, with names resolved.
     config: RefCell<Config>,
-    /// The cmap keys of `config`. They are cached, because looking up the users in `uidgid` may be slow.
+    /// The cmap keys of `config`. They are cached, because looking up the users in `uidgid` may be
+    /// slow.
     keys: RefCell<Cmap>,
-    /// Notices about the current file: why it is refused, or its warnings and the keys that need a restart.
+    /// Notices about the current file: why it is refused, or its warnings and the keys that need a
+    /// restart.
     notices: RefCell<Option<String>>,
     /// The log filters, which a reload updates.
     levels: Levels,
@@ -41,7 +45,8 @@ pub(crate) struct ConfigFile {
 
 /// The result of checking the file.
 enum CheckedFile {
-    /// The node can use the file. The text has the warnings and the keys that need a restart, if there are any.
+    /// The node can use the file. The text has the warnings and the keys that need a restart, if
+    /// there are any.
     Usable(Box<(Config, Settings)>, Option<String>),
     /// The file no longer lists this node.
     Removed(Box<Config>),
@@ -49,10 +54,11 @@ enum CheckedFile {
 
 /// The result of a reload.
 pub(crate) enum ReloadResult {
-    /// The file is now in effect. The text has the warnings and the keys that need a restart, if there are any.
+    /// The file is now in effect. The text has the warnings and the keys that need a restart, if
+    /// there are any.
     Now(Option<String>),
-    /// The file removes nodes that are still members of the ring. They must stop their resources first, so it only takes effect once they
-    /// have left.
+    /// The file removes nodes that are still members of the ring. They must stop their resources
+    /// first, so it only takes effect once they have left.
     Later(String),
     /// The file no longer lists this node.
     Removed(Box<Config>),
@@ -129,8 +135,8 @@ impl ConfigFile {
         reopened.is_ok()
     }
 
-    /// Checks that the node could run with the file as it is on disk now. The error has the problems with their locations, and is also kept
-    /// for `ringwright status`.
+    /// Checks that the node could run with the file as it is on disk now. The error has the
+    /// problems with their locations, and is also kept for `ringwright status`.
     pub(crate) async fn check(&self, handle: &NodeHandle) -> Result<(), String> {
         let why = match self.check_file(handle).await {
             Ok(CheckedFile::Usable(..)) => return Ok(()),
@@ -143,7 +149,8 @@ impl ConfigFile {
         Err(why)
     }
 
-    /// Returns the fingerprint of the key, cipher and hash in the current files; `None` if this node can't use them, or isn't listed.
+    /// Returns the fingerprint of the key, cipher and hash in the current files; `None` if this
+    /// node can't use them, or isn't listed.
     pub(crate) async fn key_fingerprint(&self, handle: &NodeHandle) -> Option<u32> {
         match self.check_file(handle).await {
             Ok(CheckedFile::Usable(found, _)) => Some(
@@ -164,10 +171,11 @@ impl ConfigFile {
         )
     }
 
-    /// Reads the file and applies it to the node. If the file is refused, nothing changes and the reason is logged.
+    /// Reads the file and applies it to the node. If the file is refused, nothing changes and the
+    /// reason is logged.
     ///
-    /// `all` is true if all members reload together, and false if only this node does, as on SIGHUP. Only a reload of all members may
-    /// remove nodes or change the key.
+    /// `all` is true if all members reload together, and false if only this node does, as on
+    /// SIGHUP. Only a reload of all members may remove nodes or change the key.
     pub(crate) async fn apply(
         &self,
         handle: &NodeHandle,
@@ -207,7 +215,8 @@ impl ConfigFile {
         let (me, new) = (self.me, config.clone());
         let keys = blocking::run(move || conf::keys(&new, me)).await;
         let missing = missing_members(handle, &settings.node).await.join(" ");
-        // Waiting for the removed nodes is pointless if a member runs corosync, because that member drops them at once.
+        // Waiting for the removed nodes is pointless if a member runs corosync, because that member
+        // drops them at once.
         if !missing.is_empty() && all && runs_ringwright(handle).await {
             return Ok(ReloadResult::Later(format!(
                 "{}: {missing}: no longer in the nodelist, but still in the ring: the file takes effect once they have left. If they \
@@ -237,7 +246,8 @@ impl ConfigFile {
         Ok(ReloadResult::Now(later))
     }
 
-    /// Rejects a changed key while other members of the ring still use the old one: this node would be cut off.
+    /// Rejects a changed key while other members of the ring still use the old one: this node would
+    /// be cut off.
     async fn check_key(
         &self,
         handle: &NodeHandle,
@@ -256,7 +266,8 @@ impl ConfigFile {
         ))
     }
 
-    /// Reads the file, merges it with the running configuration, and makes the checks that apply to every kind of reload.
+    /// Reads the file, merges it with the running configuration, and makes the checks that apply to
+    /// every kind of reload.
     async fn check_file(&self, handle: &NodeHandle) -> Result<CheckedFile, String> {
         let name = self.path.display().to_string();
         let path = self.path.clone();
@@ -290,8 +301,8 @@ impl ConfigFile {
         }
     }
 
-    /// Handles a file whose nodelist lacks this node. That counts as a removal, unless it lists no member of this ring at all: then it is
-    /// probably another cluster's file.
+    /// Handles a file whose nodelist lacks this node. That counts as a removal, unless it lists no
+    /// member of this ring at all: then it is probably another cluster's file.
     async fn on_unlisted(
         &self,
         config: Config,
@@ -329,8 +340,9 @@ async fn runs_ringwright(handle: &NodeHandle) -> bool {
     handle.query(all_do).await.unwrap_or_default()
 }
 
-/// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them on its own, it would split off. It might
-/// then be quorate alone, start their resources, and have them fenced.
+/// Returns the names of the ring's members that the new nodelist lacks. If this node dropped them
+/// on its own, it would split off. It might then be quorate alone, start their resources, and have
+/// them fenced.
 async fn missing_members(handle: &NodeHandle, new: &ringwright_totem::Config) -> Vec<String> {
     let listed: Vec<_> = new.nodes().iter().map(|entry| entry.id).collect();
     let missing = move |node: &Stack| {
@@ -346,7 +358,8 @@ async fn missing_members(handle: &NodeHandle, new: &ringwright_totem::Config) ->
     handle.query(missing).await.unwrap_or_default()
 }
 
-/// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that address may move to another machine.
+/// Rejects a nodelist that gives a node one of the cluster's floating addresses, because that
+/// address may move to another machine.
 async fn check_floating(handle: &NodeHandle, new: &ringwright_totem::Config) -> Result<(), String> {
     let new = new.clone();
     let taken = move |node: &Stack| node.manager().map(|manager| manager.conflicts(&new));
@@ -369,7 +382,8 @@ fn warnings(new: &Parsed) -> Option<String> {
     (!lines.is_empty()).then(|| lines.join("\n"))
 }
 
-/// Describes conflicting votequorum options, which a running node ignores but the next start refuses.
+/// Describes conflicting votequorum options, which a running node ignores but the next start
+/// refuses.
 fn conflicts(new: &Parsed) -> Option<String> {
     let conflicts = new
         .diagnostics
@@ -383,7 +397,8 @@ fn next_start(why: &str) -> String {
     format!("the next start would refuse it: {why}")
 }
 
-/// Rejects a file with which this node couldn't restart. `changed` are the keys that need a restart.
+/// Rejects a file with which this node couldn't restart. `changed` are the keys that need a
+/// restart.
 async fn check_restart(
     mut config: Config,
     me: NodeId,

@@ -1,5 +1,5 @@
-//! Serves `ringwright cpg watch` and `ringwright cpg send`: joins a process group on behalf of a client of the control socket, and relays
-//! its messages.
+//! Serves `ringwright cpg watch` and `ringwright cpg send`: joins a process group on behalf of a
+//! client of the control socket, and relays its messages.
 
 use std::io;
 
@@ -13,7 +13,8 @@ use crate::answers::ring::group_event;
 use crate::control::report::Payload;
 use crate::control::{Answer, REQUEST_MAX};
 
-/// The most messages that are read from the client before the ring has accepted them. Beyond that, the client has to wait.
+/// The most messages that are read from the client before the ring has accepted them. Beyond that,
+/// the client has to wait.
 const READ_AHEAD: usize = 16;
 
 async fn join(handle: &NodeHandle, name: &str) -> Result<GroupSession, String> {
@@ -51,14 +52,16 @@ pub(super) async fn send(handle: &NodeHandle, name: &str, mut client: Client) ->
     client.answer(&answer.map_or_else(error, Answer::Ok)).await
 }
 
-/// Sends all messages of the client and then leaves the group. Returns the number of messages that were delivered.
+/// Sends all messages of the client and then leaves the group. Returns the number of messages that
+/// were delivered.
 async fn send_all(mut session: GroupSession, client: &mut Client) -> Result<u64, String> {
     let (lines, read) = mpsc::channel(READ_AHEAD);
     let feeding = forward_messages(client, lines, session.sender().clone(), read);
     tokio::pin!(feeding);
     let (own, mut delivered, mut fed) = (session.process(), 0, None);
     loop {
-        // Keep receiving events while messages wait for the ring: a slow reader would be removed from the group.
+        // Keep receiving events while messages wait for the ring: a slow reader would be removed
+        // from the group.
         let event = tokio::select! {
             event = session.recv() => event,
             result = &mut feeding, if fed.is_none() => {

@@ -1,7 +1,7 @@
 //! Keeps track of the clients that are connected through corosync's libraries, such as Pacemaker.
 //!
-//! It limits their number, so that an unprivileged user can't exhaust the daemon's memory or file descriptors, and provides their
-//! statistics.
+//! It limits their number, so that an unprivileged user can't exhaust the daemon's memory or file
+//! descriptors, and provides their statistics.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -18,7 +18,8 @@ use crate::peer;
 const CLIENTS_MAX: usize = 2000;
 /// Maximum number of clients of each unprivileged user.
 const CLIENTS_PER_USER_MAX: usize = 200;
-/// Maximum number of unfinished handshakes for each unprivileged user. Each holds a file descriptor for two seconds.
+/// Maximum number of unfinished handshakes for each unprivileged user. Each holds a file descriptor
+/// for two seconds.
 const HANDSHAKES_PER_USER_MAX: usize = 50;
 
 /// One connection of a client to one of corosync's services.
@@ -142,7 +143,8 @@ impl IpcClients {
         })
     }
 
-    /// Returns the keys below `stats.ipcs`, with corosync's names. Other counters of libqb are omitted.
+    /// Returns the keys below `stats.ipcs`, with corosync's names. Other counters of libqb are
+    /// omitted.
     pub(crate) fn stats(&self) -> Cmap {
         let connected = self.connected.borrow();
         let active = connected.len() as u64;

@@ -2,9 +2,11 @@
 //!
 //! The daemon `ringwrightd`, which runs one node of a corosync.conf in the foreground.
 //!
-//! The node itself (ring, quorum and resource manager) comes from the `ringwright` crate. This crate adds what a system service needs: the
-//! control socket (`server`), the sockets for clients of corosync's libraries (`ipc`), reloading, logging, the watchdog, and systemd's
-//! notifications. These all run as tasks on the main thread, which also runs the ring, so calls that may block go through `blocking`.
+//! The node itself (ring, quorum and resource manager) comes from the `ringwright` crate. This
+//! crate adds what a system service needs: the control socket (`server`), the sockets for clients
+//! of corosync's libraries (`ipc`), reloading, logging, the watchdog, and systemd's notifications.
+//! These all run as tasks on the main thread, which also runs the ring, so calls that may block go
+//! through `blocking`.
 
 mod answers;
 mod attributes;
@@ -55,7 +57,8 @@ use crate::linux::{Addresses, LinuxExecutor, Watchdog};
 use file::{ConfigFile, ReloadResult};
 use server::Daemon;
 
-/// The exit statuses of the daemon. Where corosync has a status for the same error, it is the same number.
+/// The exit statuses of the daemon. Where corosync has a status for the same error, it is the same
+/// number.
 mod status {
     /// The log file can't be opened.
     pub(crate) const LOG: u8 = 7;
@@ -77,11 +80,12 @@ mod status {
     pub(crate) const KILLED: u8 = 255;
 }
 
-/// How long the daemon waits at exit for blocking calls on other threads, such as a write to a disk that hangs.
+/// How long the daemon waits at exit for blocking calls on other threads, such as a write to a disk
+/// that hangs.
 const BLOCKING_CALLS_WAIT: Duration = Duration::from_secs(5);
 
-/// How long the daemon waits for SIGTERM after systemd has had its resources stopped. In between, systemd stops other units that need the
-/// ring.
+/// How long the daemon waits for SIGTERM after systemd has had its resources stopped. In between,
+/// systemd stops other units that need the ring.
 const STOP_WAIT: Duration = Duration::from_mins(5);
 
 /// The answer to commands while the node can't start.
@@ -90,7 +94,8 @@ const WAITING: &str =
 
 /// Runs the program `ringwrightd`.
 pub fn ringwrightd() -> ExitCode {
-    // The daemon also starts this executable as a helper process, the guard of the floating addresses.
+    // The daemon also starts this executable as a helper process, the guard of the floating
+    // addresses.
     if address::is_guard() {
         scheduling::follow_parent();
         return address::run_guard().map_or(ExitCode::from(status::FATAL), |()| ExitCode::SUCCESS);
@@ -233,9 +238,11 @@ struct Signals<'a> {
 enum NodeExit {
     /// The daemon exits.
     Ended(Ended),
-    /// The node was removed from the nodelist of this new configuration. The daemon waits until it is listed again.
+    /// The node was removed from the nodelist of this new configuration. The daemon waits until it
+    /// is listed again.
     Removed(Box<Config>),
-    /// The resources were stopped for a stop of the daemon that never came. The daemon fails, so that systemd starts it again.
+    /// The resources were stopped for a stop of the daemon that never came. The daemon fails, so
+    /// that systemd starts it again.
     StopCancelled,
 }
 
@@ -295,7 +302,8 @@ async fn run_node(
     unplugged.abort();
     if let Some((watchdog, feeder)) = watchdog.zip(feeder) {
         feeder.abort();
-        // Only an orderly end disarms the watchdog. After any other, resources may still be running, so the host is reset.
+        // Only an orderly end disarms the watchdog. After any other, resources may still be
+        // running, so the host is reset.
         if matches!(
             exit,
             NodeExit::Removed(_)
@@ -308,7 +316,8 @@ async fn run_node(
     Ok(exit)
 }
 
-/// Determines how precisely the kernel can expire the leases of floating addresses, and logs missing privileges.
+/// Determines how precisely the kernel can expire the leases of floating addresses, and logs
+/// missing privileges.
 fn probe_lease_expiry() -> Expiry {
     match Privileges::probe() {
         Ok(privileges) if privileges.suffice() => {}
@@ -340,8 +349,8 @@ fn manager_settings(expiry: Expiry, watchdog: Option<&Watchdog>) -> manager::Set
         .with_watchdog_lease(watchdog.and_then(Watchdog::lease))
 }
 
-/// Returns a random secret, from which the nonces are derived that let other members revoke this node's leases. All zeros disables
-/// revocation.
+/// Returns a random secret, from which the nonces are derived that let other members revoke this
+/// node's leases. All zeros disables revocation.
 fn secret() -> [u64; 2] {
     let mut bytes = [0; 16];
     let read =
@@ -375,7 +384,8 @@ fn open_journal(options: &Options) -> Option<Journal> {
     }
 }
 
-/// Serves clients until the node stops: by itself, cleanly after SIGTERM or SIGINT, or because it was removed from the nodelist.
+/// Serves clients until the node stops: by itself, cleanly after SIGTERM or SIGINT, or because it
+/// was removed from the nodelist.
 async fn run_until_end(
     listener: Rc<UnixListener>,
     daemon: Rc<Daemon>,
@@ -397,7 +407,8 @@ async fn run_until_end(
         daemon.resources_stopped.notified().await;
         tokio::time::sleep(STOP_WAIT).await;
     };
-    // `None` if the daemon exits after it has left the ring; otherwise the reason for which it leaves.
+    // `None` if the daemon exits after it has left the ring; otherwise the reason for which it
+    // leaves.
     let exit_after_leave = tokio::select! {
         ended = handle.ended() => return NodeExit::Ended(ended),
         () = stop.requested() => None,

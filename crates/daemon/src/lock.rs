@@ -1,5 +1,6 @@
-//! A lock file that ensures that only one daemon uses a control socket. The daemon takes it before it replaces a socket that an earlier
-//! process has left behind. The host's daemon also takes corosync's lock.
+//! A lock file that ensures that only one daemon uses a control socket. The daemon takes it before
+//! it replaces a socket that an earlier process has left behind. The host's daemon also takes
+//! corosync's lock.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
@@ -49,7 +50,8 @@ pub(super) fn exclude_corosync(socket: &Path) -> Result<Option<File>, Failure> {
     }
 }
 
-/// Locks a file next to the socket until the result is dropped; the kernel releases the lock if the daemon dies.
+/// Locks a file next to the socket until the result is dropped; the kernel releases the lock if the
+/// daemon dies.
 pub(super) fn take(socket: &Path) -> Result<File, Failure> {
     let path = socket.with_extension("lock");
     let fail = |error: std::io::Error| Failure::with_status(status::LOCK, error);

@@ -1,6 +1,7 @@
 //! The configuration map (cmap): corosync's key-value store, which clients read, change and track.
 //!
-//! Its keys come from corosync.conf, from the running node, and from clients. The statistics are a second instance of the same [`Map`].
+//! Its keys come from corosync.conf, from the running node, and from clients. The statistics are a
+//! second instance of the same [`Map`].
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -44,7 +45,8 @@ impl Tracker {
 pub(crate) struct Map {
     /// The current value of each key.
     values: Cmap,
-    /// The values that the file and the node supplied at the last refresh. `values` differs from them where clients have made changes.
+    /// The values that the file and the node supplied at the last refresh. `values` differs from
+    /// them where clients have made changes.
     own: Cmap,
     /// The subscriptions, by their handles.
     trackers: BTreeMap<u64, Tracker>,
@@ -63,8 +65,8 @@ impl Map {
         &self.values
     }
 
-    /// Updates the map with the current keys of the file and the node. Only keys that have changed since the last call are written, so that
-    /// clients' changes to the others remain.
+    /// Updates the map with the current keys of the file and the node. Only keys that have changed
+    /// since the last call are written, so that clients' changes to the others remain.
     pub(crate) fn refresh(&mut self, own: Cmap) {
         let before = std::mem::replace(&mut self.own, own.clone());
         for key in before.keys().filter(|key| !own.contains_key(*key)) {
@@ -77,7 +79,8 @@ impl Map {
         }
     }
 
-    /// Sets or deletes a key, and notifies its trackers. Returns false if the key is new and clients have already added too many.
+    /// Sets or deletes a key, and notifies its trackers. Returns false if the key is new and
+    /// clients have already added too many.
     pub(crate) fn put(&mut self, key: &str, value: Option<&CmapValue>) -> bool {
         let old = self.values.get(key).cloned();
         if old.as_ref() == value {
@@ -98,7 +101,8 @@ impl Map {
         };
         let trackers = self.trackers.values();
         let mut trackers: Vec<_> = trackers.filter(|it| it.matches(key, change)).collect();
-        // As in corosync, trackers of the key itself come first, then those of its prefixes, longest first.
+        // As in corosync, trackers of the key itself come first, then those of its prefixes,
+        // longest first.
         trackers.sort_by_key(|tracker| Reverse(tracker.key.len()));
         for tracker in trackers {
             (tracker.callback)(key, old.as_ref(), value);

@@ -1,7 +1,8 @@
 //! The task that reloads corosync.conf.
 //!
-//! SIGHUP reloads only this node. `ringwright reload` sends a message around the ring, on which every member reloads its own file and
-//! reports the result to the requester. The module `file` checks and applies the file.
+//! SIGHUP reloads only this node. `ringwright reload` sends a message around the ring, on which
+//! every member reloads its own file and reports the result to the requester. The module `file`
+//! checks and applies the file.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,7 +23,8 @@ use super::reload_results::{ClusterWideKeys, MemberResult, cluster_wide_keys, re
 use super::server::Daemon;
 use crate::libqb::Code;
 
-/// Reloads the file on each request. Returns only when a reloaded file no longer lists this node, with that configuration.
+/// Reloads the file on each request. Returns only when a reloaded file no longer lists this node,
+/// with that configuration.
 pub(super) async fn serve_requests(daemon: &Daemon, hangups: &mut Signal) -> Box<Config> {
     let mut events = daemon.handle.events();
     // True while the file can't take effect because removed members must leave first.
@@ -79,7 +81,8 @@ pub(super) async fn serve_requests(daemon: &Daemon, hangups: &mut Signal) -> Box
     }
 }
 
-/// Applies the file. Like corosync, it sets cmap keys that tell clients that a reload is in progress, and how it ended.
+/// Applies the file. Like corosync, it sets cmap keys that tell clients that a reload is in
+/// progress, and how it ended.
 async fn apply(daemon: &Daemon, on_all: bool) -> Result<ReloadResult, String> {
     let marks = [
         "config.totemconfig_reload_in_progress",
@@ -119,11 +122,13 @@ fn votes(node: &Stack) -> impl Iterator<Item = (NodeId, u32)> {
     })
 }
 
-/// How long a removed node waits for the removed nodes with lower ids to withdraw their votes first.
+/// How long a removed node waits for the removed nodes with lower ids to withdraw their votes
+/// first.
 const OTHER_REMOVED_NODES_WAIT: Duration = Duration::from_secs(3);
 
-/// Sets this node's votes to 0 and lowers the expected votes, before it leaves for good. Otherwise the remaining nodes might briefly lose
-/// quorum and stop all resources, if another node is down or is removed too.
+/// Sets this node's votes to 0 and lowers the expected votes, before it leaves for good. Otherwise
+/// the remaining nodes might briefly lose quorum and stop all resources, if another node is down or
+/// is removed too.
 async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
     let majority = |node: &Stack| {
         node.config()
@@ -136,7 +141,8 @@ async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
     let options = new.quorum_options();
     let listed: BTreeSet<NodeId> = options.nodes.iter().map(|(id, _)| *id).collect();
     let me = handle.me();
-    // One node at a time: the quorum may survive the removal of one node's votes, but not of several.
+    // One node at a time: the quorum may survive the removal of one node's votes, but not of
+    // several.
     let others_have_left = move |node: &Stack| {
         let mut before = votes(node).filter(|(id, _)| *id < me && !listed.contains(id));
         before.all(|(_, votes)| votes == 0)
@@ -152,7 +158,8 @@ async fn withdraw_votes(handle: &NodeHandle, new: &Config) {
         0 => listed,
         expected => expected,
     };
-    // votequorum refuses a call that would lose the quorum. Which of the two calls must come first depends on the votes, so try both twice.
+    // votequorum refuses a call that would lose the quorum. Which of the two calls must come first
+    // depends on the votes, so try both twice.
     for _ in 0..2 {
         let calls = [
             QuorumCall::SetExpected(expected.max(left)),

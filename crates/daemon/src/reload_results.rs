@@ -1,7 +1,8 @@
 //! Collects the results of a reload from all members, so that `ringwright reload` can report them.
 //!
-//! Each node has its own copy of corosync.conf, which may be invalid or differ from the others. After a reload, each member therefore sends
-//! its result to a process group, on which the requesting node listens. Members that run corosync send nothing.
+//! Each node has its own copy of corosync.conf, which may be invalid or differ from the others.
+//! After a reload, each member therefore sends its result to a process group, on which the
+//! requesting node listens. Members that run corosync send nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +21,8 @@ const GROUP: &str = "ringwright.reload";
 /// Maximum time to wait for the other members; names in a nodelist may take a while to resolve.
 const WAIT_MAX: Duration = Duration::from_secs(5);
 
-/// Notices about a file in use, such as keys that need a restart, or the reason why the file is not used.
+/// Notices about a file in use, such as keys that need a restart, or the reason why the file is not
+/// used.
 pub(crate) type ReloadOutcome = Result<Option<String>, String>;
 
 /// Keys of the configuration map whose values must be the same on all nodes.
@@ -44,7 +46,8 @@ pub(crate) fn cluster_wide_keys(keys: Cmap) -> ClusterWideKeys {
 pub(crate) struct MemberResult {
     /// Whether the member uses its file, with its notices or the reason why not.
     pub(crate) reloaded: ReloadOutcome,
-    /// The member's values of the keys that must be equal on all nodes; empty if the member is leaving.
+    /// The member's values of the keys that must be equal on all nodes; empty if the member is
+    /// leaving.
     pub(crate) common: ClusterWideKeys,
 }
 
@@ -75,8 +78,8 @@ impl MemberResults {
         Ok(Self { session })
     }
 
-    /// Waits for the results of all other members, and combines them with this node's. Returns an error if a member doesn't use its file,
-    /// or has a different one.
+    /// Waits for the results of all other members, and combines them with this node's. Returns an
+    /// error if a member doesn't use its file, or has a different one.
     pub(crate) async fn join(
         mut self,
         handle: &NodeHandle,
@@ -94,8 +97,8 @@ impl MemberResults {
     }
 }
 
-/// Waits until each of `nodes` has sent a message that `read` can parse, but no longer than `time`. Returns the last such message of each
-/// node.
+/// Waits until each of `nodes` has sent a message that `read` can parse, but no longer than `time`.
+/// Returns the last such message of each node.
 pub(crate) async fn collect<T>(
     session: &mut GroupSession,
     nodes: &BTreeMap<NodeId, String>,
@@ -132,7 +135,8 @@ pub(crate) fn other_ringwright_members(
         .collect()
 }
 
-/// Combines this node's notices with the results of the others. It is an error if any member refused its file or has different values.
+/// Combines this node's notices with the results of the others. It is an error if any member
+/// refused its file or has different values.
 fn summary(
     own: Option<String>,
     common: &ClusterWideKeys,

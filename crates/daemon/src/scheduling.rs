@@ -1,7 +1,7 @@
 //! Sets the daemon's CPU scheduling according to `system.sched_rr` and `system.priority`.
 //!
-//! It runs `chrt` and `renice` from util-linux. `std` has no such call, and with the crates that have one, every child process would
-//! inherit real-time scheduling.
+//! It runs `chrt` and `renice` from util-linux. `std` has no such call, and with the crates that
+//! have one, every child process would inherit real-time scheduling.
 
 use std::process::Command;
 
@@ -10,10 +10,12 @@ use ringwright_runtime::SendThread;
 use ringwright_runtime::linux::lease_threads;
 use tracing::{debug, warn};
 
-/// The kernel's lowest real-time priority: ahead of all ordinary processes, behind other real-time ones.
+/// The kernel's lowest real-time priority: ahead of all ordinary processes, behind other real-time
+/// ones.
 const REAL_TIME_PRIORITY: &str = "1";
 
-/// Sets the scheduling of the threads that run the ring and renew leases. Resource agents and other children keep ordinary scheduling.
+/// Sets the scheduling of the threads that run the ring and renew leases. Resource agents and other
+/// children keep ordinary scheduling.
 pub(super) fn apply(scheduling: Scheduling) {
     let threads = [
         Some(std::process::id()),
@@ -36,7 +38,8 @@ pub(super) fn apply(scheduling: Scheduling) {
     }
 }
 
-/// Gives this process real-time scheduling if its parent has it. The address guard calls this to match the daemon. A failure is ignored.
+/// Gives this process real-time scheduling if its parent has it. The address guard calls this to
+/// match the daemon. A failure is ignored.
 pub(super) fn follow_parent() {
     let parent = std::os::unix::process::parent_id().to_string();
     let policy = Command::new("chrt").args(["--pid", &parent]).output();

@@ -1,7 +1,8 @@
-//! The server of the control socket, through which the `ringwright` command queries and changes the node.
+//! The server of the control socket, through which the `ringwright` command queries and changes the
+//! node.
 //!
-//! The protocol is defined in `ringwright-daemon`. Each connection gets its own task, which reads one request and answers it. This module
-//! also defines [`Daemon`], the state that all tasks share.
+//! The protocol is defined in `ringwright-daemon`. Each connection gets its own task, which reads
+//! one request and answers it. This module also defines [`Daemon`], the state that all tasks share.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -33,7 +34,8 @@ use crate::{ConfigFile, crypto_keys, groups, log, peer};
 
 /// How long a client may take to send its request.
 const TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The time limit for a client that will be refused, because there are too many clients or the daemon isn't ready.
+/// The time limit for a client that will be refused, because there are too many clients or the
+/// daemon isn't ready.
 const TIME_LIMIT_WHEN_FULL: Duration = Duration::from_secs(1);
 
 /// Time that a reload waits for a ring that is forming, beyond the token and consensus timeouts.
@@ -42,7 +44,8 @@ const RING_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of clients waiting to be refused; any others are disconnected without an answer.
 const REFUSED_MAX: usize = 20;
 
-/// The state that the daemon's tasks share: the running node, its configuration file, and its clients.
+/// The state that the daemon's tasks share: the running node, its configuration file, and its
+/// clients.
 #[derive(Debug)]
 pub(crate) struct Daemon {
     /// The handle of the running node.
@@ -59,7 +62,8 @@ pub(crate) struct Daemon {
     pub(crate) ipc_clients: Rc<IpcClients>,
     /// Clients waiting for the node to reload its file.
     reloads: RefCell<Vec<oneshot::Sender<ReloadOutcome>>>,
-    /// Counts the clients with a long-lived connection. Each holds a clone, so the reference count is their number plus one.
+    /// Counts the clients with a long-lived connection. Each holds a clone, so the reference count
+    /// is their number plus one.
     streaming_clients: Rc<()>,
     /// Notified when the resources have stopped ahead of the daemon's own stop.
     pub(crate) resources_stopped: Notify,
@@ -67,8 +71,9 @@ pub(crate) struct Daemon {
 
 /// Refuses every client with the reason `why` while the daemon has no node. Never returns.
 ///
-/// A request to reload is first parked in `reloading`, long enough for the daemon to read its file again. If the daemon can then start a
-/// node, the caller drops this future and answers the request.
+/// A request to reload is first parked in `reloading`, long enough for the daemon to read its file
+/// again. If the daemon can then start a node, the caller drops this future and answers the
+/// request.
 pub(crate) async fn refuse_all(
     listener: &UnixListener,
     why: &str,
@@ -77,8 +82,8 @@ pub(crate) async fn refuse_all(
     loop {
         if let Ok((stream, _)) = listener.accept().await {
             let mut client = Client::new(stream);
-            // Read the request before answering, or the answer is lost. The time limit stops silent clients from blocking the
-            // others.
+            // Read the request before answering, or the answer is lost. The time limit stops silent
+            // clients from blocking the others.
             let request = timeout(TIME_LIMIT_WHEN_FULL, client.line::<Request>(REQUEST_MAX)).await;
             if let Ok(Ok(Some(Ok(Request::Reload)))) = request {
                 *reloading = Some(client);
@@ -97,7 +102,8 @@ pub(crate) async fn confirm_reload(mut client: Client) {
     let _ = timeout(TIME_LIMIT_WHEN_FULL, client.answer(&reloaded(Ok(None)))).await;
 }
 
-/// Serves clients forever, at most [`CLIENTS_MAX`] at the same time. Must run in a [`task::LocalSet`].
+/// Serves clients forever, at most [`CLIENTS_MAX`] at the same time. Must run in a
+/// [`task::LocalSet`].
 pub(crate) async fn serve(listener: Rc<UnixListener>, daemon: Rc<Daemon>) -> ! {
     // Each client's task holds a clone, so the reference count tells how many clients there are.
     let connections = Rc::new(());
@@ -137,7 +143,8 @@ pub(crate) async fn serve(listener: Rc<UnixListener>, daemon: Rc<Daemon>) -> ! {
 async fn serve_client(stream: UnixStream, daemon: &Daemon, full: bool) -> io::Result<()> {
     let uid = stream.peer_cred()?.uid();
     let mut client = Client::new(stream);
-    // Read the request even from clients without access: closing a connection with unread bytes loses the answer.
+    // Read the request even from clients without access: closing a connection with unread bytes
+    // loses the answer.
     let time_limit = if full {
         TIME_LIMIT_WHEN_FULL
     } else {
@@ -187,9 +194,11 @@ impl Daemon {
         }
     }
 
-    /// Makes all members reload their files, and returns their combined results. Nothing happens if this node can't use its own file.
+    /// Makes all members reload their files, and returns their combined results. Nothing happens if
+    /// this node can't use its own file.
     ///
-    /// A node that is in no ring reloads only its own file, because an error in that file may be what keeps it out.
+    /// A node that is in no ring reloads only its own file, because an error in that file may be
+    /// what keeps it out.
     pub(crate) async fn reload(&self) -> ReloadOutcome {
         self.file.check(&self.handle).await?;
         if !self.has_ring_soon().await {
@@ -216,7 +225,8 @@ impl Daemon {
         results.join(&self.handle, more, &common).await
     }
 
-    /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in time.
+    /// Returns true once the node is in a ring; false if it hasn't started, or no ring forms in
+    /// time.
     async fn has_ring_soon(&self) -> bool {
         let in_ring = |node: &ringwright_node::unstable::Stack| node.engine().is_synchronised();
         let outage = self
@@ -259,8 +269,8 @@ impl Daemon {
         has_resources.await.unwrap_or(false)
     }
 
-    /// Checks whether a client may join a process group. Pacemaker's groups are refused while ringwright has resources, because two
-    /// resource managers would fight over them.
+    /// Checks whether a client may join a process group. Pacemaker's groups are refused while
+    /// ringwright has resources, because two resource managers would fight over them.
     pub(crate) async fn may_join(&self, group: &GroupName) -> Result<(), &'static str> {
         if resources::is_pacemakers(group) && self.has_resources().await {
             return Err(

@@ -1,5 +1,5 @@
-//! Opens and feeds the hardware watchdog that `resources.watchdog_device` names. If the node's loop hangs, the feeding stops, and the
-//! watchdog resets the host.
+//! Opens and feeds the hardware watchdog that `resources.watchdog_device` names. If the node's loop
+//! hangs, the feeding stops, and the watchdog resets the host.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -10,8 +10,8 @@ use tracing::{error, info, warn};
 
 use crate::linux::Watchdog;
 
-/// Arms the configured watchdog. If it can't be opened, the node runs without it, as corosync does. The file that records the watchdog's
-/// lease is next to the control socket.
+/// Arms the configured watchdog. If it can't be opened, the node runs without it, as corosync does.
+/// The file that records the watchdog's lease is next to the control socket.
 pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
     let (device, timeout) = config.watchdog()?;
     let watchdog = Watchdog::open(
@@ -33,7 +33,8 @@ pub(crate) fn open(config: &Config, control: &Path) -> Option<Arc<Watchdog>> {
     Some(Arc::new(watchdog))
 }
 
-/// Feeds the watchdog for as long as the node's loop responds, which it also does while the node waits for its address.
+/// Feeds the watchdog for as long as the node's loop responds, which it also does while the node
+/// waits for its address.
 pub(crate) async fn feed(watchdog: Arc<Watchdog>, handle: NodeHandle) {
     while handle.counters().await.is_ok() {
         watchdog.feed().await;

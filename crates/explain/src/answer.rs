@@ -1,7 +1,8 @@
 //! The answer that `explain` gives, and how it is printed.
 //!
-//! The module `ranking` turns the claims of the rules into answers, and nothing else can create an [`Answer`]. An answer is printed
-//! as five lines: the cause, how to check it, what to do, how certain it is, and the evidence.
+//! The module `ranking` turns the claims of the rules into answers, and nothing else can create an
+//! [`Answer`]. An answer is printed as five lines: the cause, how to check it, what to do, how
+//! certain it is, and the evidence.
 
 mod ranking;
 
@@ -40,7 +41,8 @@ pub(crate) enum Confidence {
     Likely,
     /// One of several explanations.
     Possible,
-    /// Almost as likely as the preceding answer, and printed with it. The check of the preceding answer tells the two apart.
+    /// Almost as likely as the preceding answer, and printed with it. The check of the preceding
+    /// answer tells the two apart.
     Rival,
 }
 
@@ -62,7 +64,8 @@ pub(crate) struct Answer {
     confidence: Confidence,
     /// What is wrong, and on which node or link.
     pub(crate) cause: String,
-    /// A shell command that confirms the cause. A trailing `#` comment says where to run it and what to look for.
+    /// A shell command that confirms the cause. A trailing `#` comment says where to run it and
+    /// what to look for.
     pub(crate) check: String,
     /// What to do about the cause.
     pub(crate) remedy: String,
@@ -93,7 +96,8 @@ impl Answer {
         }
     }
 
-    /// Writes the five parts, each on a line if the terminal is wide enough; with `verbose`, further details.
+    /// Writes the five parts, each on a line if the terminal is wide enough; with `verbose`,
+    /// further details.
     pub(crate) fn write(&self, out: &mut dyn Write, verbose: bool) -> io::Result<()> {
         self.write_beside(None, out, verbose)
     }
@@ -195,7 +199,8 @@ pub(crate) fn write_all(
 /// The command that gets better evidence.
 const NEXT_COMMAND: &str = "ringwright collect  # on any node, best while the fault lasts";
 
-/// Returns the command with which the output ends, unless its first answer is certain, or that command has just run.
+/// Returns the command with which the output ends, unless its first answer is certain, or that
+/// command has just run.
 pub(crate) fn next_command(answers: &[Answer], story: &Story) -> Option<&'static str> {
     answers
         .first()
@@ -246,7 +251,8 @@ pub(crate) fn write_other_causes(
     }
 }
 
-/// Writes one part of an answer: its `name` in the first 7 columns, and the wrapped `text` beside it.
+/// Writes one part of an answer: its `name` in the first 7 columns, and the wrapped `text` beside
+/// it.
 fn write_part(out: &mut dyn Write, name: &str, text: &str, style: Style) -> io::Result<()> {
     let text = wrapped(text, width(WIDTH).saturating_sub(7));
     let text = text.replace('\n', "\n       ");

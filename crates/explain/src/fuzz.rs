@@ -1,4 +1,5 @@
-//! The subjects of the fuzz targets `logs` and `archive`. No input may cause a panic, in the readers or in the rules.
+//! The subjects of the fuzz targets `logs` and `archive`. No input may cause a panic, in the
+//! readers or in the rules.
 
 use std::path::Path;
 
@@ -8,10 +9,12 @@ use crate::answer;
 use crate::causes::{OtherClaims, in_logs};
 use crate::logs::Input;
 
-/// The number of bytes to which an input may unpack. The real limit of a gigabyte would make each run too slow.
+/// The number of bytes to which an input may unpack. The real limit of a gigabyte would make each
+/// run too slow.
 const UNPACKED_MAX: u64 = 4 << 20;
 
-/// Explains up to six files, which are separated by zero bytes. The first two are of node n1, the next two of n2, and so on.
+/// Explains up to six files, which are separated by zero bytes. The first two are of node n1, the
+/// next two of n2, and so on.
 pub fn logs(data: &[u8]) {
     explain(data.splitn(6, |byte| *byte == 0));
 }

@@ -1,7 +1,7 @@
 //! One drawn [`Fault`]: its kind, its hosts, its time and its parameters.
 //!
-//! The methods here work out the details, such as which paths are cut, so that the same fault has the same effect in every simulator and on
-//! real hosts.
+//! The methods here work out the details, such as which paths are cut, so that the same fault has
+//! the same effect in every simulator and on real hosts.
 
 use std::fmt;
 use std::ops::Range;
@@ -37,16 +37,19 @@ pub struct Fault {
     pub time: Range<Duration>,
     /// The on and off times, if the fault is intermittent.
     pub duty_cycle: Option<DutyCycle>,
-    /// The delay that the fault adds to each packet, or the longest time that a [busy](FaultKind::Busy) process waits for the processor.
+    /// The delay that the fault adds to each packet, or the longest time that a
+    /// [busy](FaultKind::Busy) process waits for the processor.
     pub delay: Duration,
     /// How many packets in a thousand the fault loses or reorders.
     pub permille: u32,
-    /// The seed from which further details of the fault are derived, such as the sides of a partition.
+    /// The seed from which further details of the fault are derived, such as the sides of a
+    /// partition.
     pub seed: u64,
 }
 
 impl Fault {
-    /// Creates a fault of one host that is present throughout, and neither delays nor loses packets.
+    /// Creates a fault of one host that is present throughout, and neither delays nor loses
+    /// packets.
     #[must_use]
     pub fn new(kind: FaultKind, host: u32, time: Range<Duration>) -> Self {
         Self {
@@ -61,7 +64,8 @@ impl Fault {
         }
     }
 
-    /// Returns the periods in which the fault is present, in order. There is more than one period if the fault is intermittent.
+    /// Returns the periods in which the fault is present, in order. There is more than one period
+    /// if the fault is intermittent.
     #[must_use]
     pub fn active_periods(&self) -> Vec<Range<Duration>> {
         let Some(DutyCycle { present, absent }) = self.duty_cycle else {
@@ -75,8 +79,9 @@ impl Fault {
             .collect()
     }
 
-    /// Returns true if the fault affects the packets from host `from` to host `to`. Only the caller knows which hosts are outside the
-    /// cluster, so the kinds that depend on that affect all paths of their host here.
+    /// Returns true if the fault affects the packets from host `from` to host `to`. Only the caller
+    /// knows which hosts are outside the cluster, so the kinds that depend on that affect all paths
+    /// of their host here.
     #[must_use]
     pub fn hits(&self, from: u32, to: u32) -> bool {
         use FaultKind as K;
@@ -109,20 +114,23 @@ impl Fault {
             }
     }
 
-    /// Returns the sender and the receiver of each path that the fault [affects](Self::hits), in a cluster with this many hosts.
+    /// Returns the sender and the receiver of each path that the fault [affects](Self::hits), in a
+    /// cluster with this many hosts.
     #[must_use]
     pub fn paths(&self, hosts: u32) -> Vec<(u32, u32)> {
         let all = (1..=hosts).flat_map(|from| (1..=hosts).map(move |to| (from, to)));
         all.filter(|&(from, to)| self.hits(from, to)).collect()
     }
 
-    /// Returns true if a [short queue](FaultKind::ShortQueue) is in the host's uplink, and false if it is in the switch's port.
+    /// Returns true if a [short queue](FaultKind::ShortQueue) is in the host's uplink, and false if
+    /// it is in the switch's port.
     #[must_use]
     pub fn is_outbound(&self) -> bool {
         self.seed.is_multiple_of(2)
     }
 
-    /// Returns the rate of a [short queue](FaultKind::ShortQueue) in kbit/s, and its length in bytes.
+    /// Returns the rate of a [short queue](FaultKind::ShortQueue) in kbit/s, and its length in
+    /// bytes.
     #[must_use]
     pub fn queue(&self) -> (u32, u32) {
         let mut rng = Rng::new(self.seed);

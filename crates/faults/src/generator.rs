@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use crate::{DutyCycle, Fault, FaultKind, Rng};
 
-/// The on and off times of intermittent faults, in milliseconds. They imitate a CPU quota, short hiccups, long hiccups, and a loose cable.
+/// The on and off times of intermittent faults, in milliseconds. They imitate a CPU quota, short
+/// hiccups, long hiccups, and a loose cable.
 const DUTY_CYCLES: [(u64, u64); 4] = [(80, 20), (300, 700), (980, 20), (500, 500)];
 
 /// The rates of packet loss to choose from, per thousand.
@@ -15,7 +16,8 @@ const LOSS_PERMILLE: [u32; 3] = [20, 100, 300];
 
 /// Draws between one and `most` of these kinds, possibly with repetitions.
 ///
-/// Runs that each leave out most kinds find more bugs than runs with all kinds (Groce and others, "Swarm Testing").
+/// Runs that each leave out most kinds find more bugs than runs with all kinds (Groce and others,
+/// "Swarm Testing").
 pub fn swarm(rng: &mut Rng, kinds: &[FaultKind], most: u64) -> Vec<FaultKind> {
     if kinds.is_empty() {
         return Vec::new();
@@ -31,7 +33,8 @@ pub fn minority(rng: &mut Rng, hosts: u32) -> Vec<u32> {
         .collect()
 }
 
-/// Draws the faults of a run within these limits. In each list, a value that is repeated is drawn more often.
+/// Draws the faults of a run within these limits. In each list, a value that is repeated is drawn
+/// more often.
 #[derive(Clone, Debug)]
 pub struct FaultGenerator {
     /// The number of hosts.
@@ -42,18 +45,20 @@ pub struct FaultGenerator {
     pub kinds: Vec<FaultKind>,
     /// The period in which faults begin, counted from the start of the run.
     pub time: Range<Duration>,
-    /// Upper limits for a fault's length. Each fault first draws one of these limits, so that short faults are as frequent as long faults.
+    /// Upper limits for a fault's length. Each fault first draws one of these limits, so that short
+    /// faults are as frequent as long faults.
     pub lengths: Vec<Duration>,
     /// The upper limit for [`Fault::delay`]. Default: zero.
     pub delay_max: Duration,
     /// How many pauses and cuts in a thousand are intermittent. Default: none.
     pub intermittent_permille: u32,
-    /// How many faults in a thousand begin soon after another fault, while the cluster is still reacting to it, and within which time.
-    /// Default: none.
+    /// How many faults in a thousand begin soon after another fault, while the cluster is still
+    /// reacting to it, and within which time. Default: none.
     pub clustering: (u32, Duration),
     /// The number of hosts that may [lose data](FaultKind::loses_data). Default: all.
     pub damaged_max: usize,
-    /// Sets of kinds that exclude each other: a run has at most one fault of each set. Default: none.
+    /// Sets of kinds that exclude each other: a run has at most one fault of each set. Default:
+    /// none.
     pub exclusive: &'static [&'static [FaultKind]],
 }
 
@@ -90,7 +95,8 @@ impl FaultGenerator {
         self.draw_details(rng, fault)
     }
 
-    /// Draws up to `count` faults at independent times, in the order of their beginnings. A host may have several faults at once.
+    /// Draws up to `count` faults at independent times, in the order of their beginnings. A host
+    /// may have several faults at once.
     pub fn overlapping(&self, rng: &mut Rng, count: u64) -> Vec<Fault> {
         let mut starts = Vec::new();
         for _ in 0..count {
@@ -121,8 +127,9 @@ impl FaultGenerator {
         faults
     }
 
-    /// Gives each victim one fault after another, all of which end within [`Self::time`]. Before each fault, the victim is left alone for a
-    /// random time up to one of `rests`. The faults of different victims overlap.
+    /// Gives each victim one fault after another, all of which end within [`Self::time`]. Before
+    /// each fault, the victim is left alone for a random time up to one of `rests`. The faults of
+    /// different victims overlap.
     pub fn in_turn(&self, rng: &mut Rng, rests: &[Duration]) -> Vec<Fault> {
         let rest = |rng: &mut Rng| {
             let longest = *rng.pick(rests);
@@ -144,7 +151,8 @@ impl FaultGenerator {
         faults
     }
 
-    /// Returns a time soon after one of the times in `earlier`, with the probability in [`Self::clustering`]. Otherwise returns `None`.
+    /// Returns a time soon after one of the times in `earlier`, with the probability in
+    /// [`Self::clustering`]. Otherwise returns `None`.
     fn clustered_start(&self, rng: &mut Rng, earlier: &[Duration]) -> Option<Duration> {
         let (share, within) = self.clustering;
         let is_bunched = !earlier.is_empty() && rng.chance(share);
@@ -169,8 +177,8 @@ impl FaultGenerator {
         }
     }
 
-    /// Draws a fault's remaining fields. They follow from the fault's own seed, so that adding a field later doesn't change the other
-    /// faults of a run.
+    /// Draws a fault's remaining fields. They follow from the fault's own seed, so that adding a
+    /// field later doesn't change the other faults of a run.
     fn draw_details(&self, rng: &mut Rng, fault: Fault) -> Fault {
         let seed = rng.bits();
         let mut own = Rng::new(!seed);

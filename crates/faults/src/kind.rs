@@ -1,8 +1,10 @@
 //! The list of all kinds of fault, each with the sentence that describes it in a test's report.
 //!
-//! A test chooses the kinds that it can cause, and passes them to a [`FaultGenerator`](crate::FaultGenerator).
+//! A test chooses the kinds that it can cause, and passes them to a
+//! [`FaultGenerator`](crate::FaultGenerator).
 
-/// Declares each kind together with its description, in which `{host}` and `{other}` stand for the names of the hosts.
+/// Declares each kind together with its description, in which `{host}` and `{other}` stand for the
+/// names of the hosts.
 macro_rules! catalogue {
     ($($(#[$attribute:meta])* $kind:ident => $sentence:literal,)*) => {
         /// What happens to a host for a while.
@@ -16,7 +18,8 @@ macro_rules! catalogue {
     };
 }
 
-// `ringwright-turmoil` exports this type. The kinds that its `Search` can't cause are hidden from its documentation.
+// `ringwright-turmoil` exports this type. The kinds that its `Search` can't cause are hidden from
+// its documentation.
 catalogue! {
     // Machines and processes.
 
@@ -38,7 +41,8 @@ catalogue! {
     /// The process is killed just before or just after its next write to the disk.
     #[doc(hidden)]
     KillAtStore => "the process on {host} is killed when it next writes",
-    /// When the host enters a phase of a membership change, the other host is killed, paused or cut off.
+    /// When the host enters a phase of a membership change, the other host is killed, paused or cut
+    /// off.
     #[doc(hidden)]
     DuringChange => "{other} fails while {host} changes its ring",
     /// One kind of system call doesn't return.
@@ -47,7 +51,8 @@ catalogue! {
     /// The program that embeds the node does nothing, while the node goes on.
     #[doc(hidden)]
     Hang => "the program on {host} hangs",
-    /// The program drops its handles for leaderships and shards, and becomes a candidate again at the end of the fault.
+    /// The program drops its handles for leaderships and shards, and becomes a candidate again at
+    /// the end of the fault.
     #[doc(hidden)]
     DroppedHandles => "the program on {host} drops its handles",
     /// An address is moved to the host, whose process is then paused.
@@ -73,7 +78,8 @@ catalogue! {
     ReceiveOnly => "the other hosts receive nothing from {host}",
     /// One other host receives nothing from the host.
     OneWayCut => "{other} receives nothing from {host}",
-    /// Each path to or from the host is cut with a probability of one half, independently for each direction.
+    /// Each path to or from the host is cut with a probability of one half, independently for each
+    /// direction.
     ManyCuts => "about half of the paths to and from {host} are cut",
     /// The hosts are split into two sides of any size.
     Partition => "the hosts are split into a side with {host} and a side with {other}",
@@ -118,11 +124,14 @@ catalogue! {
     /// Other traffic fills a queue on the way to the host.
     #[doc(hidden)]
     Queue => "the packets to {host} wait in a queue",
-    /// All of the host's paths in one direction share a narrow link, whose queue drops the end of each burst.
+    /// All of the host's paths in one direction share a narrow link, whose queue drops the end of
+    /// each burst.
     #[doc(hidden)]
     ShortQueue => "the packets of {host} pass a short queue",
-    /// Some of the host's packets are overtaken by later packets. In a search, up to 30 % of them wait until the fault ends.
-    // In ringwright's other tests, a packet scanner delays short datagrams by a millisecond, and long datagrams by a second.
+    /// Some of the host's packets are overtaken by later packets. In a search, up to 30 % of them
+    /// wait until the fault ends.
+    // In ringwright's other tests, a packet scanner delays short datagrams by a millisecond, and
+    // long datagrams by a second.
     LatePackets => "some packets of {host} are late",
 
     // Disks.
@@ -142,25 +151,28 @@ catalogue! {
 
     /// The host crashes, and boots with a backup of its disk from the first seconds of the run.
     OldBackup => "{host} is off, and gets an old backup",
-    /// The host crashes, and boots with a disk from another cluster, namely from an earlier run of the same test.
+    /// The host crashes, and boots with a disk from another cluster, namely from an earlier run of
+    /// the same test.
     ForeignDisk => "{host} is off, and gets a disk of another cluster",
     /// The host crashes, and boots with an empty disk.
     Wiped => "{host} is off, and gets an empty disk",
-    /// The host boots with an empty disk, and later with its old disk again. In a search, that happens halfway through, and an operator
-    /// wipes the old disk at the end.
+    /// The host boots with an empty disk, and later with its old disk again. In a search, that
+    /// happens halfway through, and an operator wipes the old disk at the end.
     OldDiskReturns => "{host} gets an empty disk, then its old disk, then an empty disk",
-    /// The host dies, and a machine with an empty disk and another address takes over its name and runs its program. Halfway through the
-    /// fault, the dead machine boots again, so that both run. At the end, an operator switches the new machine off, and wipes the old
-    /// machine.
+    /// The host dies, and a machine with an empty disk and another address takes over its name and
+    /// runs its program. Halfway through the fault, the dead machine boots again, so that both run.
+    /// At the end, an operator switches the new machine off, and wipes the old machine.
     Twin => "an empty machine replaces {host}, which boots again halfway through",
-    /// The host is off, and its name resolves to a machine of another cluster, which runs the same program with the same key.
+    /// The host is off, and its name resolves to a machine of another cluster, which runs the same
+    /// program with the same key.
     Neighbour => "{host} is off, and its name leads to another cluster",
-    /// The host's program is started again, and the old process only ends after a while. A search then calls the test's closure twice
-    /// for each boot.
+    /// The host's program is started again, and the old process only ends after a while. A search
+    /// then calls the test's closure twice for each boot.
     SecondProcess => "the new process on {host} runs beside the old one",
-    /// The last two hosts are removed from the list of members, and later added again. Each time, the other hosts are restarted one
-    /// after the other. With fewer than five hosts, only the last host is removed. This suits
-    /// programs with replication; for other programs, see [`PEER_CHANGES`](Self::PEER_CHANGES).
+    /// The last two hosts are removed from the list of members, and later added again. Each time,
+    /// the other hosts are restarted one after the other. With fewer than five hosts, only the last
+    /// host is removed. This suits programs with replication; for other programs, see
+    /// [`PEER_CHANGES`](Self::PEER_CHANGES).
     Resize => "the cluster shrinks and grows again, by rolling restarts",
     /// The host's node is removed from the list of nodes, while it runs or after a power failure.
     /// Two remaining nodes get a tie breaker. Later, the host is added again with an empty disk.
@@ -172,10 +184,11 @@ catalogue! {
     /// The host is replaced by a machine from a clone of the whole cluster.
     #[doc(hidden)]
     Cloned => "a machine of a cloned cluster replaces {host}",
-    /// The process is shut down cleanly, and started again at the end. In a search, the program has 5 s after `shutdown_signal`.
+    /// The process is shut down cleanly, and started again at the end. In a search, the program has
+    /// 5 s after `shutdown_signal`.
     Stop => "the process on {host} is stopped",
-    /// One node after another is stopped, and started with the next release, for which `is_upgraded` is true. In half of these faults,
-    /// one node is upgraded and rolled back first.
+    /// One node after another is stopped, and started with the next release, for which
+    /// `is_upgraded` is true. In half of these faults, one node is upgraded and rolled back first.
     Upgrade => "the nodes are upgraded one after another",
     /// The host runs corosync instead of ringwright.
     #[doc(hidden)]
@@ -192,8 +205,9 @@ catalogue! {
 }
 
 impl FaultKind {
-    /// The faults that a search draws by default: power failures, kills, stops, upgrades, pauses, cuts, lost and late packets, lost
-    /// connections, and slow, full or failing disks. None of them damages stored data.
+    /// The faults that a search draws by default: power failures, kills, stops, upgrades, pauses,
+    /// cuts, lost and late packets, lost connections, and slow, full or failing disks. None of them
+    /// damages stored data.
     pub const USUAL: &[Self] = &[
         Self::Crash,
         Self::Blackout,
@@ -284,7 +298,8 @@ impl FaultKind {
         sentence.replace("{host}", host).replace("{other}", other)
     }
 
-    /// Returns true if a fault of this kind drops all packets on the [paths that it affects](crate::Fault::hits).
+    /// Returns true if a fault of this kind drops all packets on the [paths that it
+    /// affects](crate::Fault::hits).
     #[doc(hidden)]
     #[must_use]
     pub fn cuts(self) -> bool {
@@ -310,7 +325,8 @@ impl FaultKind {
             || Self::REPLACEMENTS.contains(&self)
     }
 
-    /// Returns true if the fault leaves all other hosts, and the paths between them, as healthy as before.
+    /// Returns true if the fault leaves all other hosts, and the paths between them, as healthy as
+    /// before.
     #[doc(hidden)]
     #[must_use]
     pub fn hits_one_host(self) -> bool {

@@ -1,8 +1,10 @@
-//! **Internal to ringwright: any release may change it.** To test your own program under faults, use `ringwright-turmoil`.
+//! **Internal to ringwright: any release may change it.** To test your own program under faults,
+//! use `ringwright-turmoil`.
 //!
-//! The catalogue of faults from which all of ringwright's random tests draw, in simulations and on real hosts. [`FaultKind`] lists what can
-//! happen. A [`FaultGenerator`] draws [`Fault`]s of some of these kinds from a seed: which host each fault hits, when, and for how long.
-//! Each test then causes the faults by its own means, and checks its own properties.
+//! The catalogue of faults from which all of ringwright's random tests draw, in simulations and on
+//! real hosts. [`FaultKind`] lists what can happen. A [`FaultGenerator`] draws [`Fault`]s of some
+//! of these kinds from a seed: which host each fault hits, when, and for how long. Each test then
+//! causes the faults by its own means, and checks its own properties.
 //!
 //! ```
 //! use std::time::Duration;

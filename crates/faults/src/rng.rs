@@ -1,9 +1,10 @@
-//! The random number generator of all random tests. Everything random in a run derives from its seed, so a failing run can be repeated.
+//! The random number generator of all random tests. Everything random in a run derives from its
+//! seed, so a failing run can be repeated.
 
 use std::time::Duration;
 
-/// The `SplitMix64` generator. It is implemented here because its output must never change between platforms or versions, or recorded seeds
-/// would name other runs.
+/// The `SplitMix64` generator. It is implemented here because its output must never change between
+/// platforms or versions, or recorded seeds would name other runs.
 #[derive(Clone, Debug)]
 pub struct Rng(u64);
 

@@ -1,4 +1,5 @@
-//! Fence devices: reads them from the configuration, and finds the members that may use each device.
+//! Fence devices: reads them from the configuration, and finds the members that may use each
+//! device.
 //!
 //! The module `fencing` combines these devices into a [`FencePlan`] for one target node.
 
@@ -36,7 +37,8 @@ pub struct Device {
 }
 
 impl Device {
-    /// Creates a request to this device about the node named `target`. `timeout` applies unless a parameter of the device overrides it.
+    /// Creates a request to this device about the node named `target`. `timeout` applies unless a
+    /// parameter of the device overrides it.
     pub(super) fn request(
         &self,
         operation: FenceOperation,
@@ -58,8 +60,9 @@ impl Device {
         action.is_some_and(|action| action == "off")
     }
 
-    /// Returns the minimum and the maximum delay before `target` is fenced. They come from the parameters `pcmk_delay_base`, which is
-    /// either one duration or a list such as `node1:0s;node2:5s`, and `pcmk_delay_max`.
+    /// Returns the minimum and the maximum delay before `target` is fenced. They come from the
+    /// parameters `pcmk_delay_base`, which is either one duration or a list such as
+    /// `node1:0s;node2:5s`, and `pcmk_delay_max`.
     pub(super) fn delay(&self, target: &str) -> (Duration, Duration) {
         let delay_base = self
             .parameters
@@ -97,7 +100,8 @@ impl Device {
     }
 }
 
-/// The fencing levels of a node, in the order in which they are tried. A level succeeds only if all of its devices succeed.
+/// The fencing levels of a node, in the order in which they are tried. A level succeeds only if all
+/// of its devices succeed.
 pub type FenceLevels = Vec<Vec<Device>>;
 
 /// Plan for fencing a node.
@@ -112,11 +116,12 @@ pub struct FencePlan {
     pub extra_delay: Duration,
 }
 
-/// Returns all enabled fence devices, in the order of the configuration, each with the `members` that may use it.
+/// Returns all enabled fence devices, in the order of the configuration, each with the `members`
+/// that may use it.
 ///
-/// Location constraints, including their rules, determine whether a node can use a device. As in Pacemaker, it doesn't matter where the
-/// device's resource runs, whether it has failed or whether it is managed. So the scheduler is run on a configuration that has only the
-/// devices.
+/// Location constraints, including their rules, determine whether a node can use a device. As in
+/// Pacemaker, it doesn't matter where the device's resource runs, whether it has failed or whether
+/// it is managed. So the scheduler is run on a configuration that has only the devices.
 pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -> Vec<Device> {
     let asked = Options {
         now,
@@ -137,7 +142,8 @@ pub(super) fn devices(cib: &Cib, members: &[(NodeId, &str)], now: Option<i64>) -
             let located = matches!(reason.cause, Cause::Location(_));
             located && base_id(&reason.resource) == id && *reason.node == *name
         });
-        // Without a location constraint, a node may use the device only in a symmetric (opt-out) cluster.
+        // Without a location constraint, a node may use the device only in a symmetric (opt-out)
+        // cluster.
         last.map_or(symmetric, |reason| {
             reason.after.is_some_and(|score| score >= 0)
         })
@@ -173,7 +179,8 @@ pub(super) fn disabled(config: &StoredCib) -> Vec<String> {
     disabled.map(ToString::to_string).collect()
 }
 
-/// Translates the obsolete device parameter `action` into `pcmk_reboot_action` and `pcmk_off_action`, as Pacemaker does.
+/// Translates the obsolete device parameter `action` into `pcmk_reboot_action` and
+/// `pcmk_off_action`, as Pacemaker does.
 fn translate_action_parameter(
     mut parameters: BTreeMap<String, String>,
 ) -> BTreeMap<String, String> {
@@ -190,8 +197,8 @@ fn translate_action_parameter(
     parameters
 }
 
-/// Returns a copy of the CIB that has only the fence devices as resources, none of them started, and nothing that would keep them from
-/// starting.
+/// Returns a copy of the CIB that has only the fence devices as resources, none of them started,
+/// and nothing that would keep them from starting.
 fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
     let prevents_start = |name: &str, _: &str| {
         let counted = name.starts_with("fail-count-") || name.starts_with("last-failure-");
@@ -264,7 +271,8 @@ fn devices_only(cib: &Cib, members: &[(NodeId, &str)]) -> Cib {
     devices_only
 }
 
-/// Returns the resource without its members that aren't fence devices, or `None` if no device is left.
+/// Returns the resource without its members that aren't fence devices, or `None` if no device is
+/// left.
 fn devices_of(cib: &Cib, resource: &Resource) -> Option<Resource> {
     let is_device =
         |primitive: &Primitive| agent(cib, primitive).is_ok_and(|agent| agent.is_device());

@@ -1,7 +1,9 @@
-//! The transition graph: the steps that take the cluster from its current state to the desired state, their order, and their progress.
+//! The transition graph: the steps that take the cluster from its current state to the desired
+//! state, their order, and their progress.
 //!
-//! The module `plan` builds a [`Graph`] from the scheduler's result. Every member then runs the same [`Transition`] on the same ordered
-//! messages, so all members agree on which step may start, although each carries out only its own steps.
+//! The module `plan` builds a [`Graph`] from the scheduler's result. Every member then runs the
+//! same [`Transition`] on the same ordered messages, so all members agree on which step may start,
+//! although each carries out only its own steps.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -26,7 +28,8 @@ pub enum Work {
         action: Action,
         /// The expected exit code.
         expected: u8,
-        /// Digests of the resource's parameters, by the attribute names under which a CIB stores them with the result.
+        /// Digests of the resource's parameters, by the attribute names under which a CIB stores
+        /// them with the result.
         digests: BTreeMap<String, String>,
     },
     /// End a recurring operation.
@@ -76,8 +79,9 @@ pub struct Step {
 }
 
 impl Step {
-    /// Returns true for a notification after an action, and for the pseudo-actions around it. These steps still run in an abandoned
-    /// transition, because the instances of a clone must learn what was done.
+    /// Returns true for a notification after an action, and for the pseudo-actions around it. These
+    /// steps still run in an abandoned transition, because the instances of a clone must learn what
+    /// was done.
     fn is_post_notification(&self) -> bool {
         match &self.work {
             Work::Agent { action, .. } => {
@@ -108,8 +112,8 @@ impl Step {
 pub struct Graph {
     /// The steps, by number.
     pub steps: Vec<Step>,
-    /// When to plan again even if nothing happens, in seconds since 1970. Time alone may change the plan, for example when a failure
-    /// expires.
+    /// When to plan again even if nothing happens, in seconds since 1970. Time alone may change the
+    /// plan, for example when a failure expires.
     pub recheck: Option<u64>,
 }
 
@@ -127,7 +131,8 @@ pub enum Progress {
     Failed,
 }
 
-/// Limits on concurrent actions: Pacemaker's `batch-limit`, `node-action-limit` and `migration-limit`.
+/// Limits on concurrent actions: Pacemaker's `batch-limit`, `node-action-limit` and
+/// `migration-limit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Limits {
@@ -151,7 +156,8 @@ pub struct Transition {
     dependents: BTreeMap<u32, Vec<u32>>,
     /// For each step that can't start yet, the number of steps it still waits for.
     unmet_dependencies: BTreeMap<u32, usize>,
-    /// Steps that wait for no other step but haven't started, grouped by the limits that apply to them.
+    /// Steps that wait for no other step but haven't started, grouped by the limits that apply to
+    /// them.
     ready: BTreeMap<LimitClass, BTreeSet<u32>>,
     /// The numbers of the steps that are running.
     running: BTreeSet<u32>,
@@ -182,7 +188,8 @@ impl Transition {
             steps: BTreeMap::new(),
         };
         for (id, (step, _)) in &steps {
-            // The graph may name steps that the planner has left out. Nothing waits for those steps.
+            // The graph may name steps that the planner has left out. Nothing waits for those
+            // steps.
             let before = step
                 .after
                 .iter()
@@ -222,7 +229,8 @@ impl Transition {
         self.abandoned
     }
 
-    /// Abandons the transition: running steps complete, and no new steps start, except notifications of completed actions.
+    /// Abandons the transition: running steps complete, and no new steps start, except
+    /// notifications of completed actions.
     pub(super) fn abandon(&mut self, why: AbandonReason) {
         self.abandoned.get_or_insert(why);
     }
@@ -257,7 +265,8 @@ impl Transition {
             .min()
     }
 
-    /// Marks a running step as done or failed, and releases the steps that waited for it. Returns the step, or `None` if it wasn't running.
+    /// Marks a running step as done or failed, and releases the steps that waited for it. Returns
+    /// the step, or `None` if it wasn't running.
     pub(super) fn end(&mut self, id: u32, succeeded: bool) -> Option<&Step> {
         let (step, progress) = self.steps.get_mut(&id)?;
         if !matches!(progress, Progress::Running(_)) {
@@ -312,7 +321,8 @@ impl Transition {
         self.steps.values().any(|(step, _)| acts(step))
     }
 
-    /// Returns true if no step is running. This means that the transition has ended only if [`Self::begin`] has just returned no steps.
+    /// Returns true if no step is running. This means that the transition has ended only if
+    /// [`Self::begin`] has just returned no steps.
     pub(super) fn is_over(&self) -> bool {
         self.running.is_empty()
     }

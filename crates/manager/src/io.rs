@@ -1,8 +1,8 @@
-//! The interface of the resource manager: its [`Settings`], the [`Input`]s that it accepts, and the [`Output`]s and [`Event`]s that it
-//! produces.
+//! The interface of the resource manager: its [`Settings`], the [`Input`]s that it accepts, and the
+//! [`Output`]s and [`Event`]s that it produces.
 //!
-//! Most outputs are requests to the *executor*, which is the caller's code that runs agents and changes the host. The executor answers with
-//! an input.
+//! Most outputs are requests to the *executor*, which is the caller's code that runs agents and
+//! changes the host. The executor answers with an input.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -34,7 +34,8 @@ pub struct Settings {
     pub(crate) jobs: u32,
     /// The timeout of the host's watchdog, if it has one.
     pub(crate) watchdog: Option<Duration>,
-    /// The announced reset delay and the guarded services that an earlier process on this host has left.
+    /// The announced reset delay and the guarded services that an earlier process on this host has
+    /// left.
     pub(crate) watchdog_lease: Option<(Duration, BTreeSet<String>)>,
     /// See [`Settings::with_attributes`].
     #[cfg_attr(
@@ -53,7 +54,8 @@ impl Settings {
         self
     }
 
-    /// Sets the last stored configuration. Default: none, as on the first start, or if it was damaged.
+    /// Sets the last stored configuration. Default: none, as on the first start, or if it was
+    /// damaged.
     #[must_use]
     pub fn with_stored_config(mut self, config: Option<StoredCib>) -> Self {
         self.stored_config = config;
@@ -67,39 +69,42 @@ impl Settings {
         self
     }
 
-    /// Declares that the executor ends leases to within some hundredths of a second, whatever happens to this process. Leases are
-    /// then shorter. Default false, since kernels count address lifetimes in whole seconds.
+    /// Declares that the executor ends leases to within some hundredths of a second, whatever
+    /// happens to this process. Leases are then shorter. Default false, since kernels count address
+    /// lifetimes in whole seconds.
     #[must_use]
     pub fn with_exact_leases(mut self, exact: bool) -> Self {
         self.exact_leases = exact;
         self
     }
 
-    /// Sets the secret from which this node's [`RevocationNonce`]s are derived. It must be random, and new at each start. The default is 0,
-    /// with which this node's leases can't be revoked.
+    /// Sets the secret from which this node's [`RevocationNonce`]s are derived. It must be random,
+    /// and new at each start. The default is 0, with which this node's leases can't be revoked.
     #[must_use]
     pub fn with_secret(mut self, secret: [u64; 2]) -> Self {
         self.secret = secret;
         self
     }
 
-    /// Sets the number of agents run at once on this node, unless the cluster option `node-action-limit` is set. Pacemaker runs two
-    /// per processor. Default 0, which means four.
+    /// Sets the number of agents run at once on this node, unless the cluster option
+    /// `node-action-limit` is set. Pacemaker runs two per processor. Default 0, which means four.
     #[must_use]
     pub fn with_jobs(mut self, jobs: u32) -> Self {
         self.jobs = jobs;
         self
     }
 
-    /// Declares that the host is reset this long after its watchdog was last fed, whatever happens to this process, and that the executor
-    /// obeys [`Output::Watchdog`]. Default: none, so that only devices fence this node.
+    /// Declares that the host is reset this long after its watchdog was last fed, whatever happens
+    /// to this process, and that the executor obeys [`Output::Watchdog`]. Default: none, so that
+    /// only devices fence this node.
     #[must_use]
     pub fn with_watchdog(mut self, timeout: Option<Duration>) -> Self {
         self.watchdog = timeout;
         self
     }
 
-    /// Sets the watchdog lease that an earlier process has left on this host since it was booted. Default: none.
+    /// Sets the watchdog lease that an earlier process has left on this host since it was booted.
+    /// Default: none.
     #[must_use]
     pub fn with_watchdog_lease<T>(mut self, lease: Option<WatchdogLease<T>>) -> Self {
         self.watchdog_lease = lease.map(|lease| (lease.reset_delay, lease.services));
@@ -132,7 +137,8 @@ pub enum Input {
         /// The id that the request carried.
         attempt: AttemptId,
     },
-    /// [`Output::Store`] was carried out for the configuration with this mark ([`StoredCib::mark`]).
+    /// [`Output::Store`] was carried out for the configuration with this mark
+    /// ([`StoredCib::mark`]).
     Stored(ConfigMark),
     /// A client requests a change. The manager answers with [`Output::Changed`].
     Change {
@@ -144,7 +150,8 @@ pub enum Input {
 }
 
 impl Input {
-    /// Returns the answer that a node without a resource manager gives to this input, if the input needs an answer.
+    /// Returns the answer that a node without a resource manager gives to this input, if the input
+    /// needs an answer.
     #[must_use]
     pub fn answer_without_manager(self) -> Option<Output> {
         let Self::Change { id, .. } = self else {
@@ -158,33 +165,37 @@ impl Input {
 /// A request from the resource manager to its executor, an answer to a client, or an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Write this configuration to disk, then answer with [`Input::Stored`]. The node keeps working meanwhile, but doesn't tell the other
-    /// members that it has stored the configuration. If several of these requests are queued, it is enough to store the last.
+    /// Write this configuration to disk, then answer with [`Input::Stored`]. The node keeps working
+    /// meanwhile, but doesn't tell the other members that it has stored the configuration. If
+    /// several of these requests are queued, it is enough to store the last.
     Store(StoredCib),
     /// Run an agent's action, and answer with [`Input::Done`].
     Act(Action),
     /// Answer with [`Input::Done`] once this host is connected to the network that the start needs.
     ///
-    /// This is requested in a partition that is quorate without a majority, as with `two_node`. The missing nodes may be quorate too, and a
-    /// host whose own cable is unplugged must not take over from them.
+    /// This is requested in a partition that is quorate without a majority, as with `two_node`. The
+    /// missing nodes may be quorate too, and a host whose own cable is unplugged must not take over
+    /// from them.
     AwaitNetwork {
         /// The id to answer with.
         attempt: AttemptId,
         /// The start that waits.
         action: Action,
     },
-    /// The request with this id is no longer needed. No answer is required. The caller must end a cancelled action, or wait for it,
-    /// before it begins the resource's next action.
+    /// The request with this id is no longer needed. No answer is required. The caller must end a
+    /// cancelled action, or wait for it, before it begins the resource's next action.
     Cancel(AttemptId),
-    /// Move the end of a resource's lease to a later or an earlier time, and answer with [`Input::Renewed`].
+    /// Move the end of a resource's lease to a later or an earlier time, and answer with
+    /// [`Input::Renewed`].
     Renew {
         /// The id of the resource.
         resource: String,
         /// The new end of the lease.
         until: Instant,
     },
-    /// Ask the kernel of a lost node's host to release everything that the node holds on leases, which works even if the node's process is
-    /// dead or stopped. Answer with [`Input::Revoked`] once the host has confirmed it. This shortens the wait for the leases to expire.
+    /// Ask the kernel of a lost node's host to release everything that the node holds on leases,
+    /// which works even if the node's process is dead or stopped. Answer with [`Input::Revoked`]
+    /// once the host has confirmed it. This shortens the wait for the leases to expire.
     Revoke {
         /// The id to answer with.
         attempt: AttemptId,
@@ -195,9 +206,11 @@ pub enum Output {
         /// When the node's leases will have expired anyway, so that further attempts are useless.
         until: Instant,
     },
-    /// From now on, this host must obey only revocation requests that carry this nonce. With `None`, it obeys no request.
+    /// From now on, this host must obey only revocation requests that carry this nonce. With
+    /// `None`, it obeys no request.
     RevocationNonce(Option<RevocationNonce>),
-    /// From now on, feed the watchdog only until this lease ends. With `None`, feed it for as long as the node runs.
+    /// From now on, feed the watchdog only until this lease ends. With `None`, feed it for as long
+    /// as the node runs.
     Watchdog(Option<WatchdogLease>),
     /// Send a request to a fence agent, and answer with [`Input::Done`].
     Fence {
@@ -206,7 +219,8 @@ pub enum Output {
         /// The request.
         request: Fencing,
     },
-    /// Answer to [`Input::Change`]: the version that includes the change, once every member has stored it.
+    /// Answer to [`Input::Change`]: the version that includes the change, once every member has
+    /// stored it.
     Changed {
         /// The id chosen by the caller.
         id: u64,
@@ -271,7 +285,8 @@ pub enum Event {
         resource: String,
         /// When the other nodes' leases will have expired.
         until: Instant,
-        /// The nodes that may hold the resource. An empty set stands for all nodes that aren't members.
+        /// The nodes that may hold the resource. An empty set stands for all nodes that aren't
+        /// members.
         holders: BTreeSet<NodeId>,
     },
     /// A resource failed several times in a row, and will be restarted after a pause.
@@ -283,19 +298,22 @@ pub enum Event {
         /// The time until the next start on this node.
         pause: Duration,
     },
-    /// The host of an absent node released everything it held on leases, so there is no need to wait for them.
+    /// The host of an absent node released everything it held on leases, so there is no need to
+    /// wait for them.
     Revoked {
         /// The absent node.
         node: NodeId,
     },
-    /// This node is leaving, but holds resources that can't be stopped because the node is in maintenance. It leaves once they are stopped.
+    /// This node is leaving, but holds resources that can't be stopped because the node is in
+    /// maintenance. It leaves once they are stopped.
     LeaveBlockedByMaintenance {
         /// This node's name.
         node: String,
         /// The ids of the resources.
         resources: Vec<String>,
     },
-    /// This node is leaving, and its agents couldn't stop these resources. It leaves once they are stopped.
+    /// This node is leaving, and its agents couldn't stop these resources. It leaves once they are
+    /// stopped.
     LeaveBlockedByFailedStop {
         /// The ids of the resources.
         resources: Vec<String>,
@@ -319,23 +337,28 @@ pub enum Event {
         /// The reason, if fencing failed.
         failure: Option<String>,
     },
-    /// The members want to fence this node, and no device can do it. So this node has stopped feeding its watchdog.
+    /// The members want to fence this node, and no device can do it. So this node has stopped
+    /// feeding its watchdog.
     SelfFencing,
-    /// One attempt to fence a node failed. The fencing goes on, with the same device or the next device.
+    /// One attempt to fence a node failed. The fencing goes on, with the same device or the next
+    /// device.
     FenceFailed {
         /// The target of the fencing.
         node: NodeId,
         /// The device and its answer.
         why: String,
     },
-    /// A part of the configuration can't be planned, or the scheduler has rejected all of it. The text says why.
+    /// A part of the configuration can't be planned, or the scheduler has rejected all of it. The
+    /// text says why.
     NotPlaced(String),
-    /// The members run different versions of the managers' protocol. Members with an older version get no resources.
+    /// The members run different versions of the managers' protocol. Members with an older version
+    /// get no resources.
     MixedVersions {
         /// Lowest and highest version among the members.
         range: (u32, u32),
     },
-    /// A node has joined with the configuration of another cluster. Its configuration is replaced by this cluster's.
+    /// A node has joined with the configuration of another cluster. Its configuration is replaced
+    /// by this cluster's.
     ForeignConfiguration {
         /// The node that has joined.
         node: NodeId,

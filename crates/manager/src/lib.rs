@@ -1,8 +1,9 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! The resource manager, which does the job of Pacemaker's daemons: it keeps the resources of a cluster (floating addresses and services)
-//! running. All members share one configuration and compute the same placement from it, and each member carries out the steps that concern
-//! its own node.
+//! The resource manager, which does the job of Pacemaker's daemons: it keeps the resources of a
+//! cluster (floating addresses and services) running. All members share one configuration and
+//! compute the same placement from it, and each member carries out the steps that concern its own
+//! node.
 //!
 //! ```text
 //!                 ring ──ordered messages─► state ──► plan ──► transition
@@ -11,17 +12,21 @@
 //!                                          reports ◄── local ◄─ executor
 //! ```
 //!
-//! [`Manager`] has no clock, socket or thread. The crate `ringwright-node` feeds it what the ring delivers, and forwards its [`Output`]s
-//! to the *executor*, which is the code that runs agents and changes the host's addresses.
+//! [`Manager`] has no clock, socket or thread. The crate `ringwright-node` feeds it what the ring
+//! delivers, and forwards its [`Output`]s to the *executor*, which is the code that runs agents and
+//! changes the host's addresses.
 //!
-//! The folders follow the diagram. `shared` is the replicated state, and `sync` brings all members to the same state after a membership
-//! change. `input` prepares that state for the scheduler. `plan` turns the scheduler's result into a `graph` of steps and carries the steps
-//! out, and `local` runs this node's actions. `lease` tracks how long this node may hold resources, and `fencing` fences nodes. `config`
-//! reads the configuration, and `support` finds the settings that can't be carried out. `dispatch` passes each input to these parts, and
-//! lends each part only the state that it needs.
+//! The folders follow the diagram. `shared` is the replicated state, and `sync` brings all members
+//! to the same state after a membership change. `input` prepares that state for the scheduler.
+//! `plan` turns the scheduler's result into a `graph` of steps and carries the steps out, and
+//! `local` runs this node's actions. `lease` tracks how long this node may hold resources, and
+//! `fencing` fences nodes. `config` reads the configuration, and `support` finds the settings that
+//! can't be carried out. `dispatch` passes each input to these parts, and lends each part only the
+//! state that it needs.
 //!
-//! Unlike in Pacemaker, no single node decides. The member that tools show as the DC (designated controller) only sends the announcements
-//! that need a single sender, such as the time and overdue actions.
+//! Unlike in Pacemaker, no single node decides. The member that tools show as the DC (designated
+//! controller) only sends the announcements that need a single sender, such as the time and overdue
+//! actions.
 #![no_std]
 
 extern crate alloc;
@@ -95,7 +100,8 @@ pub use sync::message::PROTOCOL_VERSION;
 
 /// How many agents run at once on a node that hasn't set a number with [`Settings::with_jobs`].
 const DEFAULT_JOBS: usize = 4;
-/// Everything that a plan depends on. All members have the same values at the same point of the message order.
+/// Everything that a plan depends on. All members have the same values at the same point of the
+/// message order.
 #[derive(Debug)]
 pub(crate) struct PlanInput<'a> {
     /// The configuration and the status of all nodes.
@@ -110,11 +116,13 @@ pub(crate) struct PlanInput<'a> {
     pub(crate) ring_members: &'a [NodeId],
     /// The lowest and the highest version of the managers' protocol among the members.
     pub(crate) features: (u32, u32),
-    /// Resources with an action that is still running, which the plan leaves alone. An empty name stands for a running fencing.
+    /// Resources with an action that is still running, which the plan leaves alone. An empty name
+    /// stands for a running fencing.
     pub(crate) busy: &'a BTreeSet<String>,
 }
 
-/// The resource manager of one node: a state machine that is fed the ring's events and returns [`Output`]s.
+/// The resource manager of one node: a state machine that is fed the ring's events and returns
+/// [`Output`]s.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Manager {
@@ -134,7 +142,8 @@ pub struct Manager {
     shared: SharedState,
     /// The current transition, and what decides when the next plan is made.
     planning: Planning,
-    /// This node's own status. It is ahead of `shared` by the reports that the ring hasn't delivered yet.
+    /// This node's own status. It is ahead of `shared` by the reports that the ring hasn't
+    /// delivered yet.
     own: NodeStatus,
     /// The queued, running and recurring actions on this node's resources.
     local: JobQueue,
@@ -152,12 +161,13 @@ pub struct Manager {
     peer_leases: PeerLeases,
     /// Whether this host is connected, for starts in a partition without a majority.
     network_checks: NetworkChecks,
-    /// Asks other members to acknowledge lease renewals while the token is missing, and answers their requests.
+    /// Asks other members to acknowledge lease renewals while the token is missing, and answers
+    /// their requests.
     lease_acks: LeaseAcks,
     /// The nonces with which this node's and other nodes' leases can be revoked.
     revocation_nonces: RevocationNonces,
-    /// Resources whose lease has expired while this node stayed in the ring. They aren't reported as stopped yet, so that the services
-    /// which depend on them aren't restarted.
+    /// Resources whose lease has expired while this node stayed in the ring. They aren't reported
+    /// as stopped yet, so that the services which depend on them aren't restarted.
     suspended: BTreeSet<String>,
     /// The fencings that this node carries out, and notes on past fencings.
     fencing: Fencings,
@@ -166,7 +176,8 @@ pub struct Manager {
 }
 
 impl Manager {
-    /// Creates the manager of node `me`. It begins to work when it has joined the managers' process group.
+    /// Creates the manager of node `me`. It begins to work when it has joined the managers' process
+    /// group.
     #[must_use]
     pub fn new(
         settings: Settings,
@@ -236,8 +247,8 @@ impl Manager {
         }
     }
 
-    /// Applies a changed nodelist or changed timers. `settings` must be the settings that the manager was created with. The length of
-    /// leases adapts to the new timers.
+    /// Applies a changed nodelist or changed timers. `settings` must be the settings that the
+    /// manager was created with. The length of leases adapts to the new timers.
     pub fn reconfigure(
         &mut self,
         settings: &Settings,
@@ -263,7 +274,8 @@ impl Manager {
         self.out.outputs.pop_front()
     }
 
-    /// Returns the next message for the managers' process group. The same message is returned until [`Manager::message_taken`] is called.
+    /// Returns the next message for the managers' process group. The same message is returned until
+    /// [`Manager::message_taken`] is called.
     #[must_use]
     pub fn next_message(&self) -> Option<Bytes> {
         self.out.outbox.front()
@@ -276,7 +288,8 @@ impl Manager {
         }
     }
 
-    /// Returns the next datagram for another node's manager, with that node's id. These datagrams bypass the ring.
+    /// Returns the next datagram for another node's manager, with that node's id. These datagrams
+    /// bypass the ring.
     pub fn poll_datagram(&mut self) -> Option<(NodeId, Bytes)> {
         self.lease_acks.poll_datagram()
     }

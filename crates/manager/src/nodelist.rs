@@ -1,4 +1,5 @@
-//! The part of corosync.conf's nodelist that the resource manager needs: names, addresses and votes.
+//! The part of corosync.conf's nodelist that the resource manager needs: names, addresses and
+//! votes.
 //!
 //! The caller builds a [`Nodelist`] and passes it to [`Manager::new`](crate::Manager::new).
 
@@ -15,14 +16,16 @@ use crate::NodeId;
 pub struct Nodelist {
     /// The name of each node, as it appears in the CIB.
     pub(crate) names: BTreeMap<NodeId, String>,
-    /// The nodes' own addresses, each with its node's name. No resource may use one of them as a floating address.
+    /// The nodes' own addresses, each with its node's name. No resource may use one of them as a
+    /// floating address.
     pub(crate) hosts: BTreeMap<IpAddr, String>,
     /// The votes of each node, and what the quorum options guarantee.
     pub(crate) quorum: Exclusivity,
 }
 
 impl Nodelist {
-    /// Adds a node, with its name in the CIB and its own addresses. No resource may use those addresses.
+    /// Adds a node, with its name in the CIB and its own addresses. No resource may use those
+    /// addresses.
     pub fn add(&mut self, node: NodeId, name: &str, addresses: impl IntoIterator<Item = IpAddr>) {
         let addresses = addresses.into_iter().map(|ip| ip.to_canonical());
         self.hosts.extend(addresses.map(|ip| (ip, name.into())));

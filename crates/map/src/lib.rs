@@ -3,15 +3,19 @@
 //! This crate has the two types that the ring and the replicas share, so that neither depends on
 //! the other: [`NodeId`] and [`VecMap`].
 //!
-//! [`VecMap`] is a sorted map in a vector. It has the order, the methods and the encoding of a `BTreeMap`, as far as ringwright uses them.
+//! [`VecMap`] is a sorted map in a vector. It has the order, the methods and the encoding of a
+//! `BTreeMap`, as far as ringwright uses them.
 //!
-//! A node has about fifty maps of different types, most of them with one entry for each node. A `BTreeMap` compiles to 10 to 30 KB for each
-//! type, which was two fifths of all the machine code that a program had to build for ringwright.
+//! A node has about fifty maps of different types, most of them with one entry for each node. A
+//! `BTreeMap` compiles to 10 to 30 KB for each type, which was two fifths of all the machine code
+//! that a program had to build for ringwright.
 //!
-//! Inserting and removing take linear time. Use a `BTreeMap` for a map that can have many thousands of entries and changes often.
+//! Inserting and removing take linear time. Use a `BTreeMap` for a map that can have many thousands
+//! of entries and changes often.
 //!
-//! The crate `litemap` has the same idea. But it reserves as much memory as a length in its input asks for, so a damaged file could end the
-//! process, and it compiles a sorting algorithm for each type.
+//! The crate `litemap` has the same idea. But it reserves as much memory as a length in its input
+//! asks for, so a damaged file could end the process, and it compiles a sorting algorithm for each
+//! type.
 #![no_std]
 
 extern crate alloc;
@@ -31,7 +35,8 @@ use core::{fmt, slice};
 
 pub use id::NodeId;
 
-/// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like `BTreeMap`'s method of the same name.
+/// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like
+/// `BTreeMap`'s method of the same name.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
@@ -81,7 +86,8 @@ impl<K, V> VecMap<K, V> {
         self.0.iter_mut().map(|(_, value)| value)
     }
 
-    /// Keeps only the entries for which `keep` returns true. It sees them in ascending order of their keys.
+    /// Keeps only the entries for which `keep` returns true. It sees them in ascending order of
+    /// their keys.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.0.retain_mut(|(key, value)| keep(key, value));
     }

@@ -58,7 +58,8 @@ proptest! {
     #[cfg(feature = "serde")]
     fn encodings_agree(entries in entries()) {
         let model: BTreeMap<_, _> = entries.iter().copied().collect();
-        // postcard writes a list of pairs like a map, so this is a map with repeated keys in any order.
+        // postcard writes a list of pairs like a map, so this is a map with repeated keys in any
+        // order.
         let ours: VecMap<u8, u8> = postcard::from_bytes(&postcard::to_allocvec(&entries).unwrap()).unwrap();
         prop_assert_eq!(postcard::to_allocvec(&ours), postcard::to_allocvec(&model));
     }

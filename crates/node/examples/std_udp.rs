@@ -138,7 +138,8 @@ fn carry_out(task: &Task, worker: &mut Worker) -> Outcome {
     Outcome::Ok
 }
 
-/// Starts the worker's thread. It checks its lease before each action, so it stops in time even if the loop hangs.
+/// Starts the worker's thread. It checks its lease before each action, so it stops in time even if
+/// the loop hangs.
 fn spawn_worker() -> Arc<Mutex<Worker>> {
     let worker = Arc::<Mutex<Worker>>::default();
     let shared = worker.clone();

@@ -17,12 +17,12 @@ use crate::peers::{AgreementSettings, check_addresses};
 use crate::quorum::Quorum;
 use crate::secret::Secret;
 
-/// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't forbid fragmentation, so the node can't
-/// search for the path's MTU.
+/// The length of the IP packets, in bytes: the least that IPv6 guarantees. A portable socket can't
+/// forbid fragmentation, so the node can't search for the path's MTU.
 const MTU: u16 = 1280;
 
-/// The description of a cluster, for one of its nodes. Apart from that node's id, it must be the same on all nodes.
-/// [`Node::new`](crate::Node::new) checks it.
+/// The description of a cluster, for one of its nodes. Apart from that node's id, it must be the
+/// same on all nodes. [`Node::new`](crate::Node::new) checks it.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Config {
@@ -54,8 +54,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Describes a cluster for its node `me`. `peers` has the id (1 to 65535) and the address of every node, including `me`. Each node must
-    /// send from its listed address.
+    /// Describes a cluster for its node `me`. `peers` has the id (1 to 65535) and the address of
+    /// every node, including `me`. Each node must send from its listed address.
     ///
     /// The list only counts until the node has met a majority. Then the cluster's stored list is in
     /// force, which a [`PeerChange`](crate::PeerChange) changes.
@@ -103,8 +103,9 @@ impl Config {
         self
     }
 
-    /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
-    /// bytes. Whoever has the secret can read and change everything. A node needs either this key or [`Config::corosync_key`].
+    /// Sets the secret with which all datagrams are encrypted and authenticated (AES-256,
+    /// HMAC-SHA-256). It must have at least 16 random bytes. Whoever has the secret can read and
+    /// change everything. A node needs either this key or [`Config::corosync_key`].
     ///
     /// Nodes of the crate `ringwright` with the same secret join the same cluster, unless they have
     /// replication.
@@ -114,7 +115,8 @@ impl Config {
         self
     }
 
-    /// Sets the content of corosync's file `authkey` as the key, so that the node can join a ring of corosync 3 nodes.
+    /// Sets the content of corosync's file `authkey` as the key, so that the node can join a ring
+    /// of corosync 3 nodes.
     ///
     /// Their corosync.conf must list this node, and have `transport: knet` with the same links,
     /// `crypto_cipher: aes256`, `crypto_hash: sha256`, no compression, and votequorum with one vote
@@ -141,19 +143,22 @@ impl Config {
         self
     }
 
-    /// Sets corosync's `token`, to which 650 ms are added for each node beyond two. A node may then be silent for 2.2 times that sum before
-    /// it is excluded, and leases last a little longer still.
+    /// Sets corosync's `token`, to which 650 ms are added for each node beyond two. A node may then
+    /// be silent for 2.2 times that sum before it is excluded, and leases last a little longer
+    /// still.
     ///
-    /// By default, three or more nodes exclude a node whose loop is silent for about 0.2 s, and leases last about 0.5 s. Set a timeout if
-    /// the loop may stall for longer. A ring with a `two_node` rule, a resource that isn't leased, or a corosync node always waits as
-    /// corosync does, with a default of 3 s.
+    /// By default, three or more nodes exclude a node whose loop is silent for about 0.2 s, and
+    /// leases last about 0.5 s. Set a timeout if the loop may stall for longer. A ring with a
+    /// `two_node` rule, a resource that isn't leased, or a corosync node always waits as corosync
+    /// does, with a default of 3 s.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
         self.timing.token = Some(token_millis(timeout));
         self
     }
 
-    /// Makes the node a member of the process group with this name of up to 128 bytes. All members get the group's
-    /// [messages](crate::Input::Multicast) in the same order, with or without quorum. Default: no group.
+    /// Makes the node a member of the process group with this name of up to 128 bytes. All members
+    /// get the group's [messages](crate::Input::Multicast) in the same order, with or without
+    /// quorum. Default: no group.
     pub fn group(mut self, name: &str) -> Self {
         self.group = Some(name.into());
         self
@@ -181,8 +186,9 @@ impl Config {
         self
     }
 
-    /// Declares that the program carries out [`Task::Fence`](crate::Task::Fence). Every node that disappears without leaving is then
-    /// fenced, and so is a node that hasn't appeared 20 s after the others have gained quorum.
+    /// Declares that the program carries out [`Task::Fence`](crate::Task::Fence). Every node that
+    /// disappears without leaving is then fenced, and so is a node that hasn't appeared 20 s after
+    /// the others have gained quorum.
     #[cfg(feature = "resources")]
     pub fn fencing(mut self) -> Self {
         self.declaration.can_fence = true;

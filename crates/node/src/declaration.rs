@@ -59,7 +59,8 @@ pub(crate) const FENCE_DEVICE: &str = "ringwright-fencing";
 /// The valid monitor intervals and timeouts.
 const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_hours(24);
 
-/// Something that the cluster keeps running on exactly one node, such as a worker. Source: Pacemaker's primitive.
+/// Something that the cluster keeps running on exactly one node, such as a worker. Source:
+/// Pacemaker's primitive.
 ///
 /// The cluster runs what its present members declare, and a resource only runs on nodes that
 /// declare it. If the members differ in a resource's settings or constraints, as during an upgrade,
@@ -91,8 +92,9 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// Declares a resource that **obeys a lease**: it never acts after its lease has ended, and it ends with its process. It needs no
-    /// fencing, because another node only starts it once that lease has expired.
+    /// Declares a resource that **obeys a lease**: it never acts after its lease has ended, and it
+    /// ends with its process. It needs no fencing, because another node only starts it once that
+    /// lease has expired.
     ///
     /// A name has up to 64 ASCII letters, digits, `-`, `_` and `.`, and begins with a letter.
     pub fn leased(name: &str) -> Self {
@@ -107,11 +109,13 @@ impl Resource {
         }
     }
 
-    /// Declares a resource that runs until it is stopped, such as another program or a mounted disk. If its node is lost, or can't stop
-    /// it, it only starts elsewhere once that node has been fenced. So it is refused without fencing, except under
+    /// Declares a resource that runs until it is stopped, such as another program or a mounted
+    /// disk. If its node is lost, or can't stop it, it only starts elsewhere once that node has
+    /// been fenced. So it is refused without fencing, except under
     /// [`Quorum::two_node_accepting_two_holders`](crate::Quorum::two_node_accepting_two_holders).
     ///
-    /// With such a resource, the whole ring waits for a silent node as long as corosync does, and all leases are as long.
+    /// With such a resource, the whole ring waits for a silent node as long as corosync does, and
+    /// all leases are as long.
     pub fn unleased(name: &str) -> Self {
         Self {
             is_leased: false,
@@ -125,7 +129,8 @@ impl Resource {
         self
     }
 
-    /// Sets how long a start, a stop or a monitor may take before it counts as failed, from 10 ms to a day. Default: 20 s.
+    /// Sets how long a start, a stop or a monitor may take before it counts as failed, from 10 ms
+    /// to a day. Default: 20 s.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
@@ -139,7 +144,8 @@ impl Resource {
         self
     }
 
-    /// Sets after how many failed monitors the resource leaves a node, from 1 to 1,000,000. Default: 3. Source: `migration-threshold`.
+    /// Sets after how many failed monitors the resource leaves a node, from 1 to 1,000,000.
+    /// Default: 3. Source: `migration-threshold`.
     pub fn migration_threshold(mut self, failures: u32) -> Self {
         self.migration_threshold = failures;
         self
@@ -157,7 +163,8 @@ impl Resource {
         self.is_leased
     }
 
-    /// Returns the name of the resource's agent in the CIB. A resource whose kind changes so gets another agent, and is restarted.
+    /// Returns the name of the resource's agent in the CIB. A resource whose kind changes so gets
+    /// another agent, and is restarted.
     pub(crate) fn agent(&self) -> &'static str {
         match (&self.address, self.is_leased) {
             (Some(_), _) => "ocf:heartbeat:IPaddr2",
@@ -290,7 +297,8 @@ impl Resource {
 
 /// Returns the resource for a floating address such as `192.0.2.7/24`.
 pub fn floating_address(name: &str, address: &str) -> Resource {
-    // Each monitor asks the network for a second owner. A removed address is noticed without a monitor.
+    // Each monitor asks the network for a second owner. A removed address is noticed without a
+    // monitor.
     Resource {
         address: Some(address.into()),
         ..Resource::leased(name).monitor_interval(Duration::from_secs(10))
@@ -299,8 +307,9 @@ pub fn floating_address(name: &str, address: &str) -> Resource {
 
 /// A rule for where resources run, or in which order they start. Source: Pacemaker's constraints.
 ///
-/// A resource runs on the node with the highest sum of scores, and never on a node with a negative sum. Among equal nodes, the node with
-/// the fewest resources wins. Scores range from `-INFINITY` to [`Score::INFINITY`].
+/// A resource runs on the node with the highest sum of scores, and never on a node with a negative
+/// sum. Among equal nodes, the node with the fewest resources wins. Scores range from `-INFINITY`
+/// to [`Score::INFINITY`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Constraint(Kind);
@@ -317,20 +326,23 @@ enum Kind {
 }
 
 impl Constraint {
-    /// Adds `score` to a resource's score on a node. With a positive score, even `INFINITY`, the resource prefers that node, but runs
-    /// elsewhere while that node is away. With `-INFINITY`, it never runs there.
+    /// Adds `score` to a resource's score on a node. With a positive score, even `INFINITY`, the
+    /// resource prefers that node, but runs elsewhere while that node is away. With `-INFINITY`, it
+    /// never runs there.
     pub fn location(resource: &str, node: impl Into<NodeId>, score: Score) -> Self {
         Self(Kind::Location(resource.into(), node.into().0, score.0))
     }
 
-    /// Adds `score` to a resource's score on the node that `with` is placed on. With `INFINITY`, `resource` runs only there, and with
-    /// `-INFINITY` never there. The preferences and failures of `resource` also count for `with`. This implies no order.
+    /// Adds `score` to a resource's score on the node that `with` is placed on. With `INFINITY`,
+    /// `resource` runs only there, and with `-INFINITY` never there. The preferences and failures
+    /// of `resource` also count for `with`. This implies no order.
     pub fn colocation(resource: &str, with: &str, score: Score) -> Self {
         Self(Kind::Colocation(resource.into(), with.into(), score.0))
     }
 
-    /// Starts `then` only after `first` has started, on any node, and stops them in the opposite order. If `first` restarts, so does
-    /// `then`. A leased resource that fails or loses its lease stops at once, whatever the order.
+    /// Starts `then` only after `first` has started, on any node, and stops them in the opposite
+    /// order. If `first` restarts, so does `then`. A leased resource that fails or loses its lease
+    /// stops at once, whatever the order.
     pub fn order(first: &str, then: &str) -> Self {
         Self(Kind::Order(first.into(), then.into()))
     }
@@ -395,7 +407,8 @@ impl Constraint {
         }
     }
 
-    /// Returns true if earlier constraints of the same kind lead from this constraint's second resource back to its first.
+    /// Returns true if earlier constraints of the same kind lead from this constraint's second
+    /// resource back to its first.
     fn closes_cycle(&self, earlier: &[Self]) -> bool {
         let Some((start, next)) = self.edge() else {
             return false;

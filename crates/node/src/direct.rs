@@ -1,13 +1,14 @@
-//! The header of the datagrams that nodes send to each other directly, outside the ring's total order. They share the ring's sockets, and
-//! carry leases, addresses and the replicas' messages.
+//! The header of the datagrams that nodes send to each other directly, outside the ring's total
+//! order. They share the ring's sockets, and carry leases, addresses and the replicas' messages.
 //!
 //! ```text
 //! 0  "rwdirect"   8  128 + topic   9  zeros (4), into which knet writes the receiver
 //! 13  the content's format   14  the newest format that the sender reads   15  the content, in postcard
 //! ```
 //!
-//! The two numbers let peers agree on a format. A node writes its oldest format to a peer until that peer has announced a newer format,
-//! and then the newest format that both read. This release has one format, and so understands every peer that still has that format.
+//! The two numbers let peers agree on a format. A node writes its oldest format to a peer until
+//! that peer has announced a newer format, and then the newest format that both read. This release
+//! has one format, and so understands every peer that still has that format.
 
 use alloc::vec::Vec;
 
@@ -28,7 +29,8 @@ pub enum Topic {
     Addresses,
     /// A datagram between two replicas.
     Replicas,
-    /// A stand-in for an ICMP ping, between nodes whose callers can't send pings. The content is empty.
+    /// A stand-in for an ICMP ping, between nodes whose callers can't send pings. The content is
+    /// empty.
     Ping,
     /// The answer to [`Topic::Ping`].
     Pong,
@@ -46,7 +48,8 @@ impl Topic {
         .concat()
     }
 
-    /// Returns the content of a datagram on this topic and in this format; `None` for any other datagram.
+    /// Returns the content of a datagram on this topic and in this format; `None` for any other
+    /// datagram.
     pub fn content(self, datagram: &[u8]) -> Option<&[u8]> {
         let (header, content) = datagram.strip_prefix(DIRECT)?.split_first_chunk::<7>()?;
         (header[0] == HAS_FORMAT | self as u8 && header[5] == FORMAT).then_some(content)
@@ -58,7 +61,8 @@ pub(crate) fn is_direct(datagram: &[u8]) -> bool {
     datagram.starts_with(DIRECT)
 }
 
-/// Returns the format of a direct datagram, unless this release reads it; 0 for a datagram without a format.
+/// Returns the format of a direct datagram, unless this release reads it; 0 for a datagram without
+/// a format.
 #[cfg(any(test, feature = "replication"))]
 pub(crate) fn unknown_format(datagram: &[u8]) -> Option<u8> {
     match *datagram.strip_prefix(DIRECT)? {

@@ -14,7 +14,8 @@ pub struct Process {
     pub pid: u32,
 }
 
-/// An event of a process group (corosync's CPG). All members that stay connected get the same events in the same order.
+/// An event of a process group (corosync's CPG). All members that stay connected get the same
+/// events in the same order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     /// A member has sent a message.

@@ -17,7 +17,8 @@ use crate::stack::Effect;
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Input<'a> {
-    /// A datagram has arrived on the node's UDP socket. It may have up to 65,536 bytes. A foreign, damaged or repeated datagram is dropped.
+    /// A datagram has arrived on the node's UDP socket. It may have up to 65,536 bytes. A foreign,
+    /// damaged or repeated datagram is dropped.
     Datagram {
         /// 0, or 1 if the socket of the [second link](crate::Config::second_link) has received the
         /// datagram.
@@ -27,7 +28,8 @@ pub enum Input<'a> {
         /// The datagram. It is decrypted in place, so its content is lost.
         bytes: &'a mut [u8],
     },
-    /// The time from [`Node::poll_timeout`](crate::Node::poll_timeout) has come. An early or repeated timeout does no harm.
+    /// The time from [`Node::poll_timeout`](crate::Node::poll_timeout) has come. An early or
+    /// repeated timeout does no harm.
     Timeout,
     /// The host of this node has answered an [`Output::Ping`].
     Pong(NodeId),
@@ -40,9 +42,11 @@ pub enum Input<'a> {
         /// Its result.
         outcome: Outcome,
     },
-    /// Sends a message of up to 1 MiB to the [process group](crate::Config::group), which includes this node.
+    /// Sends a message of up to 1 MiB to the [process group](crate::Config::group), which includes
+    /// this node.
     Multicast(&'a [u8]),
-    /// With `true`, moves all resources away from this node, which goes on voting. Standby lasts until `false`, or until the node restarts.
+    /// With `true`, moves all resources away from this node, which goes on voting. Standby lasts
+    /// until `false`, or until the node restarts.
     Standby(bool),
     /// Adds a resource to this node's declaration, with constraints that name it.
     #[cfg(feature = "resources")]
@@ -76,24 +80,29 @@ pub enum Input<'a> {
     ///
     /// **If the machine runs, or boots while it can't reach this node, resources may run twice.**
     ConfirmOff(NodeId),
-    /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease. Keep running the loop until
-    /// [`Output::Left`], which may wait for [`Input::Stored`] and [`Input::Done`].
+    /// Stops this node's resources, and leaves the ring, so that no other node waits for a lease.
+    /// Keep running the loop until [`Output::Left`], which may wait for [`Input::Stored`] and
+    /// [`Input::Done`].
     Shutdown,
 }
 
-/// Something that the program has to do. This enum is exhaustive on purpose: a program that skipped an output would be unsafe.
+/// Something that the program has to do. This enum is exhaustive on purpose: a program that skipped
+/// an output would be unsafe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Send a datagram from the node's UDP socket. If that fails, drop the datagram; the node repeats what it needs.
+    /// Send a datagram from the node's UDP socket. If that fails, drop the datagram; the node
+    /// repeats what it needs.
     Transmit(Transmit),
-    /// Replace the stored state by these bytes, atomically and durably, and then pass [`Input::Stored`]. Give the stored bytes to
-    /// [`Node::new`](crate::Node::new) at the next start.
+    /// Replace the stored state by these bytes, atomically and durably, and then pass
+    /// [`Input::Stored`]. Give the stored bytes to [`Node::new`](crate::Node::new) at the next
+    /// start.
     ///
-    /// There is only one such request at a time. Write on another thread, and retry after an error. The node holds back whatever must wait
-    /// for the write. It stores at its start, about once for each change of the members, and for
-    /// each step of a change of the peers.
+    /// There is only one such request at a time. Write on another thread, and retry after an error.
+    /// The node holds back whatever must wait for the write. It stores at its start, about once for
+    /// each change of the members, and for each step of a change of the peers.
     Store(Vec<u8>),
-    /// Begin a task, and pass [`Input::Done`] when it has ended. Work that takes more than a few milliseconds belongs on another thread.
+    /// Begin a task, and pass [`Input::Done`] when it has ended. Work that takes more than a few
+    /// milliseconds belongs on another thread.
     ///
     /// Answer every task. A resource gets no further task until its last task is answered.
     Run {
@@ -101,19 +110,22 @@ pub enum Output {
         id: TaskId,
         /// What to do.
         task: Task,
-        /// After this time, give up and answer [`Outcome::Failed`]. Without any answer, the cluster assumes a failure 5 s later.
+        /// After this time, give up and answer [`Outcome::Failed`]. Without any answer, the cluster
+        /// assumes a failure 5 s later.
         timeout: Duration,
     },
-    /// The resource may act until this time, and **must not act later**, even if the loop hangs or the process is paused. So compare the
-    /// time with the clock before each action.
+    /// The resource may act until this time, and **must not act later**, even if the loop hangs or
+    /// the process is paused. So compare the time with the clock before each action.
     ///
-    /// This output precedes each [`Task::Start`], and is repeated several times a second. The time may also move back, and the new time
-    /// must be in force before the next output is carried out. It is `Instant::ZERO` once the resource has lost its right to run, and `Instant::MAX`
-    /// for a running resource that isn't leased.
+    /// This output precedes each [`Task::Start`], and is repeated several times a second. The time
+    /// may also move back, and the new time must be in force before the next output is carried out.
+    /// It is `Instant::ZERO` once the resource has lost its right to run, and `Instant::MAX` for a
+    /// running resource that isn't leased.
     Lease {
         /// The resource's name.
         resource: String,
-        /// The end of the lease, on the clock that [`Node::handle_input`](crate::Node::handle_input) is given.
+        /// The end of the lease, on the clock that
+        /// [`Node::handle_input`](crate::Node::handle_input) is given.
         until: Instant,
     },
     /// Send an ICMP echo request to the host of this node, and pass [`Input::Pong`] if it answers.
@@ -150,29 +162,34 @@ pub struct Transmit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId(pub(crate) u64);
 
-/// Work on a resource, or the fencing of a node. Like [`Output`], this enum is exhaustive on purpose.
+/// Work on a resource, or the fencing of a node. Like [`Output`], this enum is exhaustive on
+/// purpose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
     /// Start the resource. After a failure it is stopped, and started on another node.
     Start {
         /// The resource's name.
         resource: String,
-        /// The fencing token, which is higher than the token of every other node that has run this resource before. Tokens may fall if a
-        /// quorum forms from nodes that have lost their stored state or have missed the last holder's ring.
+        /// The fencing token, which is higher than the token of every other node that has run this
+        /// resource before. Tokens may fall if a quorum forms from nodes that have lost their
+        /// stored state or have missed the last holder's ring.
         token: u64,
     },
-    /// Stop the resource, and succeed if it is stopped already. A stop follows every start, also a failed start and a lost lease.
+    /// Stop the resource, and succeed if it is stopped already. A stop follows every start, also a
+    /// failed start and a lost lease.
     Stop {
         /// The resource's name.
         resource: String,
     },
-    /// Check the resource: answer [`Outcome::Ok`] if it runs, and [`Outcome::NotRunning`] if it doesn't. A resource that isn't leased is
-    /// also checked before its first start, because an earlier process may have left it running.
+    /// Check the resource: answer [`Outcome::Ok`] if it runs, and [`Outcome::NotRunning`] if it
+    /// doesn't. A resource that isn't leased is also checked before its first start, because an
+    /// earlier process may have left it running.
     Monitor {
         /// The resource's name.
         resource: String,
     },
-    /// Switch a node's machine off, or reset it. Answer [`Outcome::Ok`] only once nothing runs there any more. A failure is retried.
+    /// Switch a node's machine off, or reset it. Answer [`Outcome::Ok`] only once nothing runs
+    /// there any more. A failure is retried.
     Fence {
         /// The node's id.
         node: NodeId,
@@ -185,7 +202,8 @@ pub enum Task {
 pub enum Outcome {
     /// The task has succeeded. For a monitor, this means that the resource runs.
     Ok,
-    /// The resource doesn't run. This is a success for a stop, and a failure for a start or a fencing.
+    /// The resource doesn't run. This is a success for a stop, and a failure for a start or a
+    /// fencing.
     NotRunning,
     /// The task has failed. The first line of the text is shown on all nodes.
     Failed(String),
@@ -195,7 +213,8 @@ pub enum Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InputError {
-    /// [`Input::Done`] or [`Input::Stored`] answers a request that has been answered already, or was never made.
+    /// [`Input::Done`] or [`Input::Stored`] answers a request that has been answered already, or
+    /// was never made.
     #[error("the node isn't waiting for this answer")]
     NotAwaited,
     /// [`Input::Multicast`] needs [`Config::group`](crate::Config::group).

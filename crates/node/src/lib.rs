@@ -1,4 +1,5 @@
-//! Ring membership, votequorum and resource placement as one sans-IO state machine: `no_std`, without a clock, socket or thread.
+//! Ring membership, votequorum and resource placement as one sans-IO state machine: `no_std`,
+//! without a clock, socket or thread.
 //!
 //! Describe the cluster in a [`Config`], and create a [`Node`]. Then repeat three steps:
 //!
@@ -6,10 +7,10 @@
 //! 2. Wait for a datagram or a result, at most until [`Node::poll_timeout`].
 //! 3. Pass what has happened to [`Node::handle_input`], as an [`Input`].
 //!
-//! The node encrypts and authenticates its datagrams itself. Two nodes that get the same seed and inputs return the same outputs. With
-//! tokio, use the crate `ringwright` instead, which also has floating addresses, leaders and
-//! replicas. A cluster may mix the nodes of both crates, and a node can also join [a ring of
-//! corosync nodes](Config::corosync_key).
+//! The node encrypts and authenticates its datagrams itself. Two nodes that get the same seed and
+//! inputs return the same outputs. With tokio, use the crate `ringwright` instead, which also has
+//! floating addresses, leaders and replicas. A cluster may mix the nodes of both crates, and a node
+//! can also join [a ring of corosync nodes](Config::corosync_key).
 //!
 //! # A complete program on `std`
 //!
@@ -19,7 +20,8 @@
 //!
 //! # Features
 //!
-//! `resources` is on by default. Without it, a node has only members, quorum and messages, and doesn't build Pacemaker's scheduler.
+//! `resources` is on by default. Without it, a node has only members, quorum and messages, and
+//! doesn't build Pacemaker's scheduler.
 #![no_std]
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]

@@ -7,8 +7,8 @@ use core::fmt;
 use ringwright_totem::NodeId;
 use ringwright_totem::quorum::Options;
 
-/// The rule that decides which part of a split cluster has *quorum*, and so may run resources. Each node has one vote. Source: corosync's
-/// votequorum(5).
+/// The rule that decides which part of a split cluster has *quorum*, and so may run resources. Each
+/// node has one vote. Source: corosync's votequorum(5).
 ///
 /// At the cluster's first start, the rule and the peers must be the same on all nodes, or both
 /// sides of a cut may have quorum. The nodes report a difference as a
@@ -32,7 +32,8 @@ use ringwright_totem::quorum::Options;
 /// peer. Both only apply to nodes with a directory, and not beside corosync. An operator can end
 /// any wait with [`Input::ConfirmOff`](crate::Input::ConfirmOff).
 ///
-/// Leaders, shards and replicas need a majority under every rule. In a cluster of two, they stop while either node is away.
+/// Leaders, shards and replicas need a majority under every rule. In a cluster of two, they stop
+/// while either node is away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Quorum {
@@ -118,36 +119,41 @@ impl Quorum {
         Self::new(Rule::Majority)
     }
 
-    /// A majority has quorum, and so does exactly half of an even number of nodes if that half includes `node`. Source: `auto_tie_breaker`
-    /// and `auto_tie_breaker_node`.
+    /// A majority has quorum, and so does exactly half of an even number of nodes if that half
+    /// includes `node`. Source: `auto_tie_breaker` and `auto_tie_breaker_node`.
     ///
     /// In a cluster of two, nothing runs after `node` has failed.
     pub fn tie_breaker(node: impl Into<NodeId>) -> Self {
         Self::new(Rule::TieBreaker(node.into().0))
     }
 
-    /// Each of two nodes has quorum alone, but takes over no resource until it has fenced its peer. Source: `two_node`.
+    /// Each of two nodes has quorum alone, but takes over no resource until it has fenced its peer.
+    /// Source: `two_node`.
     ///
-    /// The node with the higher id waits 5 s longer before it fences, so that the two nodes don't switch each other off.
+    /// The node with the higher id waits 5 s longer before it fences, so that the two nodes don't
+    /// switch each other off.
     pub fn two_node_with_fencing() -> Self {
         Self::new(Rule::TwoNodeWithFencing)
     }
 
-    /// Each of two nodes has quorum alone, and takes over without fencing. **While the nodes are cut off from each other, both run all
-    /// resources**, with valid leases and with fencing tokens in no particular order. Source: `two_node`.
+    /// Each of two nodes has quorum alone, and takes over without fencing. **While the nodes are
+    /// cut off from each other, both run all resources**, with valid leases and with fencing tokens
+    /// in no particular order. Source: `two_node`.
     pub fn two_node_accepting_two_holders() -> Self {
         Self::new(Rule::TwoNodeAcceptingTwoHolders)
     }
 
-    /// Sets whether a node that has just started, or has lost quorum, must see all nodes at once before it can have quorum. Default: true
-    /// for the two `two_node` rules, and false otherwise. Source: `wait_for_all`.
+    /// Sets whether a node that has just started, or has lost quorum, must see all nodes at once
+    /// before it can have quorum. Default: true for the two `two_node` rules, and false otherwise.
+    /// Source: `wait_for_all`.
     pub fn wait_for_all(mut self, waits: bool) -> Self {
         self.wait_for_all = Some(waits);
         self
     }
 }
 
-/// Returns votequorum's options for a cluster of these nodes, and the rule that they stand for. The default is a majority.
+/// Returns votequorum's options for a cluster of these nodes, and the rule that they stand for. The
+/// default is a majority.
 ///
 /// # Errors
 /// Says why the rule doesn't fit the nodes.

@@ -159,7 +159,8 @@ fn cluster(scene: &Scene, top: f64) -> String {
     svg + "</svg>\n"
 }
 
-/// Draws the area of the ring of the machine `first`. Its label goes to `labels`, which cover links.
+/// Draws the area of the ring of the machine `first`. Its label goes to `labels`, which cover
+/// links.
 fn ring(svg: &mut String, labels: &mut String, scene: &Scene, first: usize, centres: &[Point]) {
     let Some(view) = &scene.machines[first].view else {
         return;

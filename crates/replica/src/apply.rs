@@ -1,7 +1,7 @@
 //! A batch of committed commands on its way to the program's state, and the result on its way back.
 //!
-//! The program may take any time for a command, so the replica doesn't call it. The sessions travel with the batch, because they must
-//! change together with the state.
+//! The program may take any time for a command, so the replica doesn't call it. The sessions travel
+//! with the batch, because they must change together with the state.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -11,7 +11,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::format::stored::{Answer, Entry, Sessions};
 use crate::{CommandExcerpt, Context, Failure, State, Timer};
 
-/// The number of bytes at the start of a command that are kept, to identify the command in a log line.
+/// The number of bytes at the start of a command that are kept, to identify the command in a log
+/// line.
 const EXCERPT: usize = 32;
 
 /// Committed commands that the state doesn't have yet; see [`Output::Apply`](crate::Output::Apply).
@@ -40,7 +41,8 @@ pub(crate) struct OwnCommands {
     pub(crate) incarnation: u64,
     /// The session's number for the first of these commands.
     pub(crate) first: u64,
-    /// The number of commands in earlier sessions. The caller's numbers are higher by this much than the session's.
+    /// The number of commands in earlier sessions. The caller's numbers are higher by this much
+    /// than the session's.
     pub(crate) offset: u64,
 }
 
@@ -64,12 +66,13 @@ pub struct Applied {
     pub(crate) timer: Option<Timer>,
     /// The number of commands in the entries that the state has taken completely.
     pub(crate) count: usize,
-    /// How long the batch has taken, if the caller measures that. Overload is only noticed if it does.
+    /// How long the batch has taken, if the caller measures that. Overload is only noticed if it
+    /// does.
     pub duration: core::time::Duration,
 }
 
-/// A command that the state has applied, with a digest of its reply. Replicas compare these digests to find an `apply` that isn't
-/// deterministic.
+/// A command that the state has applied, with a digest of its reply. Replicas compare these digests
+/// to find an `apply` that isn't deterministic.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Effect {
@@ -109,7 +112,8 @@ impl Effect {
     }
 }
 
-/// Wraps the state, and fails at the command with the given index without running it, because that command has panicked before.
+/// Wraps the state, and fails at the command with the given index without running it, because that
+/// command has panicked before.
 struct GuardedState<'a>(&'a mut dyn State, Option<u64>);
 
 impl State for GuardedState<'_> {
@@ -176,8 +180,9 @@ impl OwnCommands {
 }
 
 impl Applied {
-    /// Takes the answers to this process's commands, with their numbers. They are final, so the thread that has the state may pass them
-    /// on at once. Answers that aren't taken come as [`Output::Answer`](crate::Output::Answer).
+    /// Takes the answers to this process's commands, with their numbers. They are final, so the
+    /// thread that has the state may pass them on at once. Answers that aren't taken come as
+    /// [`Output::Answer`](crate::Output::Answer).
     pub fn take_answers(&mut self) -> Vec<(u64, Answer)> {
         core::mem::take(&mut self.answers)
     }

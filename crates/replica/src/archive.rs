@@ -1,7 +1,8 @@
 //! The entries that a member's snapshot has replaced, but that other members may still need.
 //!
-//! The newest of them are always kept in memory. Without them, a member that is only a little behind when a snapshot is made would have to
-//! fetch the whole state. Older entries are only kept while a transfer pins them, in a file that is used as a ring buffer.
+//! The newest of them are always kept in memory. Without them, a member that is only a little
+//! behind when a snapshot is made would have to fetch the whole state. Older entries are only kept
+//! while a transfer pins them, in a file that is used as a ring buffer.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -112,7 +113,8 @@ impl Archive {
         }
     }
 
-    /// Returns the last position that the archive shares with a log whose terms end at the positions `others`.
+    /// Returns the last position that the archive shares with a log whose terms end at the
+    /// positions `others`.
     pub(crate) fn last_common_position(&self, others: &[Position]) -> Option<Position> {
         let common = |chunk: &Chunk| {
             let shared = |own: Position| {
@@ -137,7 +139,8 @@ impl Archive {
             .filter(|it| it.before.index <= index)
     }
 
-    /// Drops the entries that aren't needed if all entries after the index `pin` are, and returns the next write to the file.
+    /// Drops the entries that aren't needed if all entries after the index `pin` are, and returns
+    /// the next write to the file.
     pub(crate) fn tidy(&mut self, pin: u64, limits: Limits) -> Option<Output> {
         while self
             .chunks
@@ -189,7 +192,8 @@ impl Archive {
         })
     }
 
-    /// Handles the end of a write. After an error, the chunk's entries and all earlier entries are given up.
+    /// Handles the end of a write. After an error, the chunk's entries and all earlier entries are
+    /// given up.
     pub(crate) fn on_written(&mut self, is_written: bool) {
         // The entries may have been dropped meanwhile.
         if let Some(chunk) = self.writing.take().filter(|it| {

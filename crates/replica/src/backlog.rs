@@ -1,8 +1,8 @@
-//! Admission control: estimates how long a new command would wait for the program's state, so that overload is refused before it is
-//! committed.
+//! Admission control: estimates how long a new command would wait for the program's state, so that
+//! overload is refused before it is committed.
 //!
-//! A burst may fill half of the timeout, but a queue that never empties only a tenth. That distinction is from Nichols and Jacobson,
-//! "Controlling Queue Delay", 2012.
+//! A burst may fill half of the timeout, but a queue that never empties only a tenth. That
+//! distinction is from Nichols and Jacobson, "Controlling Queue Delay", 2012.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
@@ -11,7 +11,8 @@ use core::time::Duration;
 const BATCHES: usize = 16;
 /// A batch should take at most this long, because its replies and all reads wait for its end.
 const BATCH_TIME: Duration = Duration::from_millis(20);
-/// This many commands never count as a standing queue, so that a few callers of slow commands are all served.
+/// This many commands never count as a standing queue, so that a few callers of slow commands are
+/// all served.
 const QUEUE_MIN: usize = 16;
 
 /// The committed commands that the state doesn't have yet.
@@ -80,7 +81,8 @@ impl Backlog {
         self.commands * 4 / 5 > self.standing_limit(timeout)
     }
 
-    /// Returns how many more commands may be issued by a process that has `pending` commands without an answer.
+    /// Returns how many more commands may be issued by a process that has `pending` commands
+    /// without an answer.
     pub(crate) fn room(&self, now: Duration, timeout: Duration, pending: usize) -> usize {
         let waiting = self.commands.max(pending);
         let for_burst = self.commands_in(timeout / 2).saturating_sub(waiting);
@@ -90,7 +92,8 @@ impl Backlog {
         {
             return for_burst;
         }
-        // The fastest member sees room first, and would take it all if the other members had no share of their own.
+        // The fastest member sees room first, and would take it all if the other members had no
+        // share of their own.
         let limit = self.standing_limit(timeout);
         limit
             .saturating_sub(waiting)

@@ -17,7 +17,8 @@ pub(crate) struct Command<'a> {
     pub(crate) incarnation: u64,
     /// Number of the command within the process, from 1.
     pub(crate) number: u64,
-    /// The number of the first command whose reply the process doesn't have yet. Earlier replies can be forgotten.
+    /// The number of the first command whose reply the process doesn't have yet. Earlier replies
+    /// can be forgotten.
     pub(crate) awaited: u64,
     /// The command's bytes; `None` if the command was withdrawn, or only carries a fence.
     pub(crate) payload: Option<&'a [u8]>,
@@ -27,7 +28,8 @@ pub(crate) struct Command<'a> {
 
 /// Appends a payload to those of a batch.
 pub(crate) fn push(payloads: &mut Vec<u8>, payload: Option<&[u8]>) {
-    // The length and the bytes are written separately, because serde would copy a slice byte by byte.
+    // The length and the bytes are written separately, because serde would copy a slice byte by
+    // byte.
     let len = payload.map(<[u8]>::len);
     let pushed = postcard::to_extend(&len, take(payloads));
     *payloads = pushed.expect("serialization to a vector never fails");

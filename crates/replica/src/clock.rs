@@ -1,10 +1,13 @@
-//! Agreed time: a clock that is the same on all replicas, never goes back, and never runs faster than real time.
+//! Agreed time: a clock that is the same on all replicas, never goes back, and never runs faster
+//! than real time.
 //!
-//! The sequencer writes the time into each entry. A new sequencer continues from the last entry of its log, and adds what its own clock
-//! has measured since it received that entry. No member reads the time of day, and no two clocks are ever compared.
+//! The sequencer writes the time into each entry. A new sequencer continues from the last entry of
+//! its log, and adds what its own clock has measured since it received that entry. No member reads
+//! the time of day, and no two clocks are ever compared.
 //!
-//! So the times of two entries differ by no more than the real time between their appends. That holds within a term, because one clock
-//! measures both. It holds across terms, because an entry is received after it was appended.
+//! So the times of two entries differ by no more than the real time between their appends. That
+//! holds within a term, because one clock measures both. It holds across terms, because an entry is
+//! received after it was appended.
 //!
 //! Source: the "cluster time" of Ongaro's Raft implementation.
 
@@ -13,16 +16,21 @@ use core::time::Duration;
 
 use crate::format::stored::Position;
 
-/// Agreed time advances by this many percent of what a member's clock measures, because that clock may be 3 % faster than a client's.
+/// Agreed time advances by this many percent of what a member's clock measures, because that clock
+/// may be 3 % faster than a client's.
 const RATE_PERCENT: u32 = 97;
-/// Only the sequencer issues a timer's command at once. The other members wait this much longer, so they only issue the command if the
-/// sequencer's copy of the state is stuck or slow. If a commit takes longer than this delay, every member may issue the command. That
-/// only costs one needless command for each member, because a member waits for its own timer command before it issues the next.
+/// Only the sequencer issues a timer's command at once. The other members wait this much longer, so
+/// they only issue the command if the sequencer's copy of the state is stuck or slow. If a commit
+/// takes longer than this delay, every member may issue the command. That only costs one needless
+/// command for each member, because a member waits for its own timer command before it issues the
+/// next.
 const FOLLOWER_DELAY: Duration = Duration::from_millis(250);
-/// While a timer is pending, an entry is appended at least this often. A restart of all members loses the time since the last entry, so
-/// frequent restarts could otherwise postpone a deadline for ever. With slower commits the entries are rarer, and deadlines only later.
+/// While a timer is pending, an entry is appended at least this often. A restart of all members
+/// loses the time since the last entry, so frequent restarts could otherwise postpone a deadline
+/// for ever. With slower commits the entries are rarer, and deadlines only later.
 const SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// If a timer's command leaves the timer as it was, the command is repeated after this time, but never before it has been applied.
+/// If a timer's command leaves the timer as it was, the command is repeated after this time, but
+/// never before it has been applied.
 const REPEAT_PAUSE: Duration = Duration::from_secs(1);
 
 /// A state's request to be woken: see [`State::timer`](crate::State::timer).
@@ -69,8 +77,9 @@ pub(crate) struct Clock {
     pub(crate) reading: Reading,
     /// The timer that the state had after its last batch of commands.
     pub(crate) timer: Option<Timer>,
-    /// The last timer that has gone off, and the earliest moment of this member's clock at which to issue its command again. This outlives
-    /// other timers, because the state goes through earlier timers again after the command has panicked.
+    /// The last timer that has gone off, and the earliest moment of this member's clock at which to
+    /// issue its command again. This outlives other timers, because the state goes through earlier
+    /// timers again after the command has panicked.
     fired: Option<(Timer, Duration)>,
     /// The number of the last timer command that this process has issued.
     pub(crate) issued: u64,
@@ -88,8 +97,9 @@ impl Clock {
 
     /// Follows a change of the log, which now ends with this position and agreed time.
     pub(crate) fn on_log(&mut self, local: Duration, last: Position, agreed: Duration) {
-        // An earlier reading may give a later time, but must not be kept. The new entry may come from a sequencer that has lost time in a
-        // restart, and deadlines that were computed from that entry would then come early.
+        // An earlier reading may give a later time, but must not be kept. The new entry may come
+        // from a sequencer that has lost time in a restart, and deadlines that were computed from
+        // that entry would then come early.
         if (last, agreed) != (self.last, self.reading.agreed) {
             (self.last, self.reading) = (last, Reading { agreed, local });
         }
@@ -114,7 +124,8 @@ impl Clock {
         )
     }
 
-    /// Returns the timer whose command is to be issued now. Before the deadline, that command only saves the time in the log.
+    /// Returns the timer whose command is to be issued now. Before the deadline, that command only
+    /// saves the time in the log.
     pub(crate) fn fire(&mut self, now: Duration) -> Option<Timer> {
         let timer = self.timer.clone()?;
         if self.reading.agreed_at(now) >= timer.deadline {

@@ -1,4 +1,5 @@
-//! The settings of a [`Replica`](crate::Replica): its first voters, its limits on memory, and how its first start is decided.
+//! The settings of a [`Replica`](crate::Replica): its first voters, its limits on memory, and how
+//! its first start is decided.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -71,8 +72,9 @@ pub struct Config {
 impl Config {
     /// Creates the settings of node `me`. `seed` is a random number, unique to this process.
     ///
-    /// `voters` are the nodes of which a majority must store a command at the first start, the same on all members. After that, the
-    /// log decides: see [`Replica::follow_voters`](crate::Replica::follow_voters).
+    /// `voters` are the nodes of which a majority must store a command at the first start, the same
+    /// on all members. After that, the log decides: see
+    /// [`Replica::follow_voters`](crate::Replica::follow_voters).
     pub fn new(me: u32, voters: impl IntoIterator<Item = u32>, seed: u64) -> Self {
         Self {
             me,
@@ -99,103 +101,115 @@ impl Config {
         }
     }
 
-    /// Sets the replica's name. Its hash is the *channel* that tells the packets of a node's replicas apart. Default: channel 0.
+    /// Sets the replica's name. Its hash is the *channel* that tells the packets of a node's
+    /// replicas apart. Default: channel 0.
     #[must_use]
     pub fn with_name(mut self, name: &str) -> Self {
         self.channel = xxhash_rust::xxh3::xxh3_64(name.as_bytes());
         self
     }
 
-    /// Sets how long the caller waits for a command. The limits for overload and for readiness follow from it. Default: 5 s.
+    /// Sets how long the caller waits for a command. The limits for overload and for readiness
+    /// follow from it. Default: 5 s.
     #[must_use]
     pub fn with_timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Sets whether this member takes part in a first start; [`Replica::set_consent`](crate::Replica::set_consent) changes that.
-    /// Default: [`Consent::Given`].
+    /// Sets whether this member takes part in a first start;
+    /// [`Replica::set_consent`](crate::Replica::set_consent) changes that. Default:
+    /// [`Consent::Given`].
     #[must_use]
     pub fn with_consent(mut self, consent: Consent) -> Self {
         self.consent = consent;
         self
     }
 
-    /// Declares that the caller keeps an agreed record of the replica's creation, so that a majority can create the replica. The caller
-    /// records [`Replica::proposed_creation`](crate::Replica::proposed_creation), and passes the record to
-    /// [`Replica::set_creation`](crate::Replica::set_creation) on all members. Default: no; the first start then needs all voters.
+    /// Declares that the caller keeps an agreed record of the replica's creation, so that a
+    /// majority can create the replica. The caller records
+    /// [`Replica::proposed_creation`](crate::Replica::proposed_creation), and passes the record to
+    /// [`Replica::set_creation`](crate::Replica::set_creation) on all members. Default: no; the
+    /// first start then needs all voters.
     #[must_use]
     pub fn with_recorded_creation(mut self, needs_creation: bool) -> Self {
         self.needs_creation = needs_creation;
         self
     }
 
-    /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or a fifth of the last snapshot if
-    /// that is more. Commands that are sent together count 128 bytes more than their length. Default: 8 MiB.
+    /// Sets how many bytes of applied commands the log keeps until a snapshot replaces them, or a
+    /// fifth of the last snapshot if that is more. Commands that are sent together count 128 bytes
+    /// more than their length. Default: 8 MiB.
     #[must_use]
     pub fn with_log_bytes(mut self, bytes: usize) -> Self {
         self.log_bytes = bytes;
         self
     }
 
-    /// Sets whether this member asks for read leases, under which it answers reads from its own copy. Its reads are then only linearizable
-    /// while its clock keeps running, at a rate within a tenth of the other clocks. Members may differ in this setting. Default: no; each
-    /// read then asks a majority, and relies on no clock.
+    /// Sets whether this member asks for read leases, under which it answers reads from its own
+    /// copy. Its reads are then only linearizable while its clock keeps running, at a rate within a
+    /// tenth of the other clocks. Members may differ in this setting. Default: no; each read then
+    /// asks a majority, and relies on no clock.
     #[must_use]
     pub fn with_read_leases(mut self, uses_read_leases: bool) -> Self {
         self.uses_read_leases = uses_read_leases;
         self
     }
 
-    /// Sets how long a [read lease](Config::with_read_leases) lasts after a majority has confirmed the term. Its holder can delay each
-    /// command by this much, and a new sequencer waits for as long. Must be the same on all members. Default: 20 ms.
+    /// Sets how long a [read lease](Config::with_read_leases) lasts after a majority has confirmed
+    /// the term. Its holder can delay each command by this much, and a new sequencer waits for as
+    /// long. Must be the same on all members. Default: 20 ms.
     #[must_use]
     pub fn with_lease(mut self, lease: Duration) -> Self {
         self.lease = lease;
         self
     }
 
-    /// Sets how many bytes of entries may wait for the disk. As many bytes again may wait in memory behind those. A replica whose disk
-    /// falls further behind drops committed entries, and fetches them later. The sequencer also keeps this many bytes for each follower
-    /// whose link is behind, and each member keeps as many of the entries that its snapshot has replaced. Default: 6 MiB.
+    /// Sets how many bytes of entries may wait for the disk. As many bytes again may wait in memory
+    /// behind those. A replica whose disk falls further behind drops committed entries, and fetches
+    /// them later. The sequencer also keeps this many bytes for each follower whose link is behind,
+    /// and each member keeps as many of the entries that its snapshot has replaced. Default: 6 MiB.
     #[must_use]
     pub fn with_buffer_bytes(mut self, bytes: usize) -> Self {
         self.buffer_bytes = bytes;
         self
     }
 
-    /// Sets how many bytes of a snapshot or of archived entries are read or written at a time. Default: 256 KiB.
+    /// Sets how many bytes of a snapshot or of archived entries are read or written at a time.
+    /// Default: 256 KiB.
     #[must_use]
     pub fn with_part_bytes(mut self, bytes: usize) -> Self {
         self.part_bytes = bytes.max(1);
         self
     }
 
-    /// Sets the newest version of the state that this program can run. It [comes into force](crate::Status::version) once all members
-    /// have it. Default: 0.
+    /// Sets the newest version of the state that this program can run. It [comes into
+    /// force](crate::Status::version) once all members have it. Default: 0.
     #[must_use]
     pub fn with_version(mut self, version: u32) -> Self {
         self.version = version;
         self
     }
 
-    /// Declares that logs are only in memory. If too few of them are left, all voters together go on from the most complete one,
-    /// without an operator's decision. Default: no.
+    /// Declares that logs are only in memory. If too few of them are left, all voters together go
+    /// on from the most complete one, without an operator's decision. Default: no.
     #[must_use]
     pub fn with_volatile_log(mut self, is_volatile: bool) -> Self {
         self.is_volatile = is_volatile;
         self
     }
 
-    /// Declares that the state is stored by itself, so a snapshot is only written when another replica needs it. Default: no.
+    /// Declares that the state is stored by itself, so a snapshot is only written when another
+    /// replica needs it. Default: no.
     #[must_use]
     pub fn with_own_store(mut self, has_own_store: bool) -> Self {
         self.has_own_store = has_own_store;
         self
     }
 
-    /// Sets the index of the last command in the initial state, if that state is restored. At the first start, the state with the highest
-    /// index becomes the state of all replicas, and begins a new epoch. Default: `None`.
+    /// Sets the index of the last command in the initial state, if that state is restored. At the
+    /// first start, the state with the highest index becomes the state of all replicas, and begins
+    /// a new epoch. Default: `None`.
     #[must_use]
     pub fn with_commands(mut self, commands: Option<u64>) -> Self {
         self.commands = commands;
@@ -209,15 +223,16 @@ impl Config {
         self
     }
 
-    /// Sets the time of day at the call of [`Replica::new`](crate::Replica::new), from which new epochs get their numbers. Default: zero.
+    /// Sets the time of day at the call of [`Replica::new`](crate::Replica::new), from which new
+    /// epochs get their numbers. Default: zero.
     #[must_use]
     pub fn with_time_of_day(mut self, since_1970: Duration) -> Self {
         self.since_1970 = since_1970;
         self
     }
 
-    /// Lets the members compare [digests of their states](crate::Output::Digest), with at least this pause between two regular
-    /// comparisons. Default: `None`, which only compares replies.
+    /// Lets the members compare [digests of their states](crate::Output::Digest), with at least
+    /// this pause between two regular comparisons. Default: `None`, which only compares replies.
     #[must_use]
     pub fn with_comparisons(mut self, pause: Option<Duration>) -> Self {
         self.comparison_pause = pause;
@@ -231,7 +246,8 @@ impl Config {
         pause.min(REPORT_PAUSE_MAX) * 8 / 5
     }
 
-    /// Sets the agreed time that the initial state has already seen, as after a restore. Default: zero.
+    /// Sets the agreed time that the initial state has already seen, as after a restore. Default:
+    /// zero.
     #[must_use]
     pub fn with_time(mut self, time: Duration) -> Self {
         self.time = time;

@@ -1,10 +1,11 @@
 //! Elects the sequencer of the next term.
 //!
-//! An [`Election`] looks at the members' hello messages, and finds the member with the most complete log and whether a term may begin at
-//! all. That member then proposes a term, and its [`Ballot`] counts the voters' promises, as in Paxos, to follow no earlier term.
+//! An [`Election`] looks at the members' hello messages, and finds the member with the most
+//! complete log and whether a term may begin at all. That member then proposes a term, and its
+//! [`Ballot`] counts the voters' promises, as in Paxos, to follow no earlier term.
 //!
-//! A *witness* is a voter whose log still has everything that it has ever acknowledged. A *history* is the set of logs that go back to one
-//! first start.
+//! A *witness* is a voter whose log still has everything that it has ever acknowledged. A *history*
+//! is the set of logs that go back to one first start.
 
 use alloc::collections::BTreeSet;
 use core::cmp::Reverse;
@@ -25,24 +26,30 @@ use crate::format::stored::{DiskId, History, LogCondition, Term, Voters};
 pub enum UnavailabilityReason {
     /// Too few voters answer, or too few of them have the disks that their votes belong to.
     NoMajority,
-    /// All logs that this node sees are empty, and the first start needs all voters. A node that replaces another also sees no peers while
-    /// the old node runs.
+    /// All logs that this node sees are empty, and the first start needs all voters. A node that
+    /// replaces another also sees no peers while the old node runs.
     FirstStart,
-    /// All voters are there with empty logs, but one of them waits for an operator to found the cluster.
+    /// All voters are there with empty logs, but one of them waits for an operator to found the
+    /// cluster.
     NotFounded,
-    /// A majority is there with empty logs, but the cluster hasn't agreed to create the replica yet.
+    /// A majority is there with empty logs, but the cluster hasn't agreed to create the replica
+    /// yet.
     NotCreated,
     /// The cluster has as many replicas as it can record.
     TooMany,
-    /// The replica doesn't exist yet, and the given node lacks the backup that it was told to restore, or has a store with other data.
+    /// The replica doesn't exist yet, and the given node lacks the backup that it was told to
+    /// restore, or has a store with other data.
     NoBackup(NodeId),
     /// At the first start, the given node is configured with other voters than this node.
     Disagrees(NodeId),
-    /// Too few voters answer, and the given node has the log of another cluster: from another first start, or from a clone.
+    /// Too few voters answer, and the given node has the log of another cluster: from another first
+    /// start, or from a clone.
     Unrelated(NodeId),
-    /// All voters answer, but too many of their logs may have lost commands. An operator has to decide.
+    /// All voters answer, but too many of their logs may have lost commands. An operator has to
+    /// decide.
     TooDamaged,
-    /// The cluster knows that the replica has been stored, but no voter has a log of it. An operator has to decide.
+    /// The cluster knows that the replica has been stored, but no voter has a log of it. An
+    /// operator has to decide.
     NoLogs,
 }
 
@@ -63,8 +70,8 @@ impl fmt::Display for UnavailabilityReason {
     }
 }
 
-/// Returns true if a term may begin with this many voters, of which this many are witnesses. The voters must be a majority, and every
-/// majority must contain one of the witnesses.
+/// Returns true if a term may begin with this many voters, of which this many are witnesses. The
+/// voters must be a majority, and every majority must contain one of the witnesses.
 fn is_quorum(all: &Voters, voters: usize, witnesses: usize) -> bool {
     voters > all.len() / 2 && witnesses >= all.len().div_ceil(2)
 }
@@ -77,11 +84,13 @@ pub(crate) enum Mandate {
     Majority,
     /// All voters promise to follow the first term, with the disks that they have now.
     All,
-    /// All voters promise, but committed entries may be missing. So the term supersedes all logs that don't have it.
+    /// All voters promise, but committed entries may be missing. So the term supersedes all logs
+    /// that don't have it.
     Forced,
 }
 
-/// The hello messages from which the next sequencer is chosen: those of one history's members, and those of members with empty logs.
+/// The hello messages from which the next sequencer is chosen: those of one history's members, and
+/// those of members with empty logs.
 pub(crate) struct Election<'a> {
     /// The hellos of the members that look for a term. Members with retired disks are left out.
     hellos: VecMap<u32, &'a Hello>,
@@ -100,8 +109,8 @@ pub(crate) struct Election<'a> {
 }
 
 impl<'a> Election<'a> {
-    /// Considers the hellos of the nodes in `heard`. `id` is this member's history. A member with an empty log has none, and takes the
-    /// history with the most members.
+    /// Considers the hellos of the nodes in `heard`. `id` is this member's history. A member with
+    /// an empty log has none, and takes the history with the most members.
     pub(crate) fn new(
         (all, heard): (&'a VecMap<u32, Hello>, &BTreeSet<u32>),
         id: Option<u64>,
@@ -126,7 +135,8 @@ impl<'a> Election<'a> {
             (forced, hello.last, first_state, has_vote, Reverse(**node))
         })?;
         hellos.retain(|node, it| !best.voters.has_retired(*node, it.disk, it.generation));
-        // A clone of all disks has retired the originals in a forced term. It counts as another cluster.
+        // A clone of all disks has retired the originals in a forced term. It counts as another
+        // cluster.
         let is_unrelated = |node: u32, it: &Hello| {
             let is_retired = best.voters.has_retired(node, it.disk, it.generation);
             (!is_related(it) || is_retired) && it.history != best.history
@@ -188,7 +198,8 @@ impl<'a> Election<'a> {
         is_quorum(voters, holders, witnesses)
     }
 
-    /// Returns the voters that the election is waiting for: the absent voters, or if all are present, the voters that have lost their logs.
+    /// Returns the voters that the election is waiting for: the absent voters, or if all are
+    /// present, the voters that have lost their logs.
     pub(crate) fn awaited(&self) -> BTreeSet<u32> {
         let mut nodes = self.nodes();
         let is_complete = self.present_hellos(&nodes).count() == nodes.len();
@@ -251,15 +262,16 @@ impl<'a> Election<'a> {
         Ok(Mandate::All)
     }
 
-    /// Returns the first voters, with the disks of those that are present, if these may begin a new history.
+    /// Returns the first voters, with the disks of those that are present, if these may begin a new
+    /// history.
     pub(crate) fn founders(&self) -> Result<Voters, UnavailabilityReason> {
         let nodes = self.best.voters.nodes();
         let present = || self.present_hellos(&nodes);
         if let Some((node, _)) = present().find(|(_, it)| it.voters.nodes() != nodes) {
             return Err(UnavailabilityReason::Disagrees(NodeId(node)));
         }
-        // Without a record of the creation, a majority may propose one. Otherwise all voters are needed, since an absent voter may have a
-        // log.
+        // Without a record of the creation, a majority may propose one. Otherwise all voters are
+        // needed, since an absent voter may have a log.
         let is_majority_enough = self.config.needs_creation && self.config.creation.is_none();
         let count = present().count();
         if count < nodes.len() && !(is_majority_enough && count > nodes.len() / 2) {
@@ -344,8 +356,8 @@ pub(crate) fn members_of(hellos: &VecMap<u32, Hello>, id: u64) -> usize {
     hellos.values().filter(|it| it.id() == Some(id)).count()
 }
 
-/// The vote on a proposed term. No member appends an entry before a majority has promised to follow no earlier term: otherwise the most
-/// complete log might not be the one with the latest term.
+/// The vote on a proposed term. No member appends an entry before a majority has promised to follow
+/// no earlier term: otherwise the most complete log might not be the one with the latest term.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Ballot {
@@ -353,7 +365,8 @@ pub(crate) struct Ballot {
     pub(crate) proposer: u32,
     /// The proposed term.
     pub(crate) proposal: Proposal,
-    /// The number of the log record that stores this member's promise, until the promise has been sent.
+    /// The number of the log record that stores this member's promise, until the promise has been
+    /// sent.
     pub(crate) promise: Option<u64>,
     /// The voters that have promised, and whether they are witnesses.
     promises: VecMap<u32, bool>,

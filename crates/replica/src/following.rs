@@ -1,5 +1,5 @@
-//! The state that a member keeps while it follows a term: how far the log is stored and committed, and
-//! the probes of the other members. It is dropped when the term ends.
+//! The state that a member keeps while it follows a term: how far the log is stored and committed,
+//! and the probes of the other members. It is dropped when the term ends.
 
 use alloc::collections::{BTreeSet, VecDeque};
 
@@ -23,30 +23,33 @@ pub(crate) struct Following {
     pub(crate) is_sequencer: bool,
     /// The requests that this member has made to itself as the sequencer, until they are handled.
     pub(crate) own_requests: VecDeque<Request>,
-    /// The random number under which the sequencer has admitted this member. Each request to the sequencer carries it.
+    /// The random number under which the sequencer has admitted this member. Each request to the
+    /// sequencer carries it.
     pub(crate) admission: u64,
     /// The index of the term's first entry.
     pub(crate) first_index: u64,
-    /// The index of the term's last entry when this member was admitted, but at least `first`. A log that reaches it has all that was
-    /// committed until then, and all that this member has ever acknowledged in the term.
+    /// The index of the term's last entry when this member was admitted, but at least `first`. A
+    /// log that reaches it has all that was committed until then, and all that this member has ever
+    /// acknowledged in the term.
     pub(crate) admission_index: u64,
     /// The index of the entry that names the latest voters.
     pub(crate) voters_index: u64,
     /// True once this member's log is known to be a beginning of the term's log.
     pub(crate) is_matched: bool,
-    /// False while this member's new disk waits for its node's vote. Its commands would end the session of the old machine, which still has
-    /// the vote.
+    /// False while this member's new disk waits for its node's vote. Its commands would end the
+    /// session of the old machine, which still has the vote.
     pub(crate) sends_commands: bool,
     /// The members, as the sequencer sees them.
     pub(crate) members: BTreeSet<u32>,
-    /// Each follower's disk, and the index up to which it has stored the log; 0 until it has caught up. Only the sequencer has the latest
-    /// figures.
+    /// Each follower's disk, and the index up to which it has stored the log; 0 until it has caught
+    /// up. Only the sequencer has the latest figures.
     pub(crate) stored: VecMap<u32, (DiskId, u64)>,
     /// The followers that have told the sequencer that they are ready.
     pub(crate) ready: BTreeSet<u32>,
     /// What this member has last told the sequencer about its own readiness.
     pub(crate) reported_ready: bool,
-    /// The highest index that a majority has stored. The majority is of the voters at that time, which may have changed since.
+    /// The highest index that a majority has stored. The majority is of the voters at that time,
+    /// which may have changed since.
     pub(crate) majority_index: u64,
     /// The commit index: entries up to here are committed.
     pub(crate) commit_index: u64,
@@ -55,7 +58,8 @@ pub(crate) struct Following {
     pub(crate) probes: Probes,
     /// The `voters_index` of the voters that this member has last proposed to change.
     pub(crate) proposed: u64,
-    /// The index of the command whose panic this member has last reported, and whether it has asked to skip the command.
+    /// The index of the command whose panic this member has last reported, and whether it has asked
+    /// to skip the command.
     pub(crate) reported_panic: (u64, bool),
 }
 

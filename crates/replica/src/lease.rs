@@ -1,17 +1,21 @@
 //! Read leases: a member that has one answers reads from its own copy.
 //!
-//! A member requests a lease with a read barrier. Until the lease expires, the sequencer commits no later entry that the holder hasn't
-//! stored. So the holder's copy has everything that any client was answered, once it has applied all that it has reported as stored
-//! (Moraru, Andersen and Kaminsky, "Paxos Quorum Leases", 2014). A new sequencer lets the length of a lease pass before its first commit.
+//! A member requests a lease with a read barrier. Until the lease expires, the sequencer commits no
+//! later entry that the holder hasn't stored. So the holder's copy has everything that any client
+//! was answered, once it has applied all that it has reported as stored (Moraru, Andersen and
+//! Kaminsky, "Paxos Quorum Leases", 2014). A new sequencer lets the length of a lease pass before
+//! its first commit.
 //!
-//! Each grant only covers the entries that come after it. So a holder delays an entry by one lease at most, however often it renews.
+//! Each grant only covers the entries that come after it. So a holder delays an entry by one lease
+//! at most, however often it renews.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use crate::format::stored::DiskId;
 
-/// The most grants that the sequencer keeps. A read without a lease still has its answer after a round trip.
+/// The most grants that the sequencer keeps. A read without a lease still has its answer after a
+/// round trip.
 const GRANTS_MAX: usize = 256;
 
 /// This member's lease.
@@ -20,7 +24,8 @@ const GRANTS_MAX: usize = 256;
 pub(crate) struct Lease {
     /// When the lease expires.
     pub(crate) until: Duration,
-    /// The lease only covers later entries. Entries up to this index may be committed without this member.
+    /// The lease only covers later entries. Entries up to this index may be committed without this
+    /// member.
     pub(crate) after: u64,
 }
 
@@ -32,7 +37,8 @@ impl Lease {
     }
 }
 
-/// The leases that the sequencer has granted, each with its holder's node and disk, in the order in which they expire.
+/// The leases that the sequencer has granted, each with its holder's node and disk, in the order in
+/// which they expire.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Grants(VecDeque<((u32, DiskId), Lease)>);
@@ -49,7 +55,8 @@ impl Grants {
         is_below_limit
     }
 
-    /// Returns up to which index the leases let entries be committed. `stored` says what a node's disk has stored.
+    /// Returns up to which index the leases let entries be committed. `stored` says what a node's
+    /// disk has stored.
     pub(crate) fn commit_limit(
         &mut self,
         now: Duration,

@@ -2,7 +2,8 @@
 //!
 //! Replicated state for the members of a group.
 //!
-//! A command is committed once a majority of the voters has stored it. A minority's uncommitted entries are discarded when it rejoins.
+//! A command is committed once a majority of the voters has stored it. A minority's uncommitted
+//! entries are discarded when it rejoins.
 //!
 //! ```text
 //!          in the group             a majority has sent hellos        a majority has promised
@@ -11,18 +12,21 @@
 //!                            └─────────────────── the sequencer is silent or slow ────────────────┘
 //! ```
 //!
-//! The member with the most complete [log](Log) proposes a *term*. Once a majority has promised to follow no earlier term, that member
-//! is the term's *sequencer*: it puts all commands in order, sends them to each other member, and commits what a majority has stored. A
-//! member whose log is behind fetches the rest meanwhile. This is Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus
-//! Algorithm", 2014), whose leader is called the sequencer here, because programs elect leaders of their own.
+//! The member with the most complete [log](Log) proposes a *term*. Once a majority has promised to
+//! follow no earlier term, that member is the term's *sequencer*: it puts all commands in order,
+//! sends them to each other member, and commits what a majority has stored. A member whose log is
+//! behind fetches the rest meanwhile. This is Raft (Ongaro and Ousterhout, "In Search of an
+//! Understandable Consensus Algorithm", 2014), whose leader is called the sequencer here, because
+//! programs elect leaders of their own.
 //!
-//! The members talk in datagrams. The ring only says which nodes run the replica, so a token that stands still delays nothing.
+//! The members talk in datagrams. The ring only says which nodes run the replica, so a token that
+//! stands still delays nothing.
 //!
-//! A vote belongs to a disk: see [`Voters`]. A log that is new, a copy or damaged has a new identity, and votes only after an agreed change
-//! has retired the disk before it.
+//! A vote belongs to a disk: see [`Voters`]. A log that is new, a copy or damaged has a new
+//! identity, and votes only after an agreed change has retired the disk before it.
 //!
-//! The replica never calls the program. It returns committed commands as [`Output::Apply`], which any thread may carry out, and goes on
-//! storing and acknowledging entries meanwhile.
+//! The replica never calls the program. It returns committed commands as [`Output::Apply`], which
+//! any thread may carry out, and goes on storing and acknowledging entries meanwhile.
 #![no_std]
 #![warn(clippy::missing_errors_doc)]
 #![cfg_attr(doctest, doc = include_str!("../README.md"))]
@@ -77,22 +81,26 @@ pub use requests::ParseRequestIdError;
 pub use stream::COMMAND_BYTES_MAX;
 pub use voter::Identity;
 
-/// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`] and [`Output::Load`].
+/// State that is the same on every replica. Its snapshots are the caller's: see [`Output::Compact`]
+/// and [`Output::Load`].
 pub trait State {
-    /// Applies a command and returns its reply. Both must depend only on the state, the command and the agreed time: not on a clock,
-    /// randomness or the node. `index` counts the commands from 1. A state that is stored by itself, and already has this command,
-    /// returns the stored reply, or `None` if it has not kept the reply.
+    /// Applies a command and returns its reply. Both must depend only on the state, the command and
+    /// the agreed time: not on a clock, randomness or the node. `index` counts the commands from 1.
+    /// A state that is stored by itself, and already has this command, returns the stored reply, or
+    /// `None` if it has not kept the reply.
     ///
     /// # Errors
     ///
-    /// Returns a [`Failure`] if the command could not be applied. The variant tells the replica how to go on.
+    /// Returns a [`Failure`] if the command could not be applied. The variant tells the replica how
+    /// to go on.
     fn apply(&mut self, index: u64, command: &[u8]) -> Result<Option<Vec<u8>>, Failure>;
 
     /// Gives the state the context of the command that is applied next.
     fn set_context(&mut self, _context: Context) {}
 
-    /// Returns a command that the replica is to issue once a deadline has passed. This is asked after each batch of commands. The command
-    /// takes a number and gets an answer, like the caller's commands. It may be applied several times, or after the timer has changed.
+    /// Returns a command that the replica is to issue once a deadline has passed. This is asked
+    /// after each batch of commands. The command takes a number and gets an answer, like the
+    /// caller's commands. It may be applied several times, or after the timer has changed.
     fn timer(&self) -> Option<Timer> {
         None
     }
@@ -114,8 +122,9 @@ pub struct Context {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[non_exhaustive]
 pub enum Failure {
-    /// The program has a bug, which may have left the state half changed. The replica undoes the command and waits in front of it,
-    /// until the program is corrected or an operator has the command skipped.
+    /// The program has a bug, which may have left the state half changed. The replica undoes the
+    /// command and waits in front of it, until the program is corrected or an operator has the
+    /// command skipped.
     Panicked,
     /// The state is unchanged, and the command is tried again in a second.
     Transient,

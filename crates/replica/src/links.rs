@@ -1,5 +1,5 @@
-//! One replica's links to the other members. Each has a main and a bulk [stream](crate::stream) in either direction, and also carries
-//! signals, which may be lost.
+//! One replica's links to the other members. Each has a main and a bulk [stream](crate::stream) in
+//! either direction, and also carries signals, which may be lost.
 
 use alloc::vec::Vec;
 use core::mem::take;
@@ -79,7 +79,8 @@ impl Streams {
         true
     }
 
-    /// Appends up to `limit` segments to `packets`, as far as the window allows. Returns their number.
+    /// Appends up to `limit` segments to `packets`, as far as the window allows. Returns their
+    /// number.
     fn poll_segments(
         &mut self,
         now: Duration,
@@ -154,7 +155,8 @@ impl Link {
                 .poll_segments(now, (Lane::Bulk, channel), path, limit, &mut self.packets);
         self.burst += bulk;
         if bulk == limit {
-            // Even the shortest pause lets the caller do its other work, however many acknowledgements have arrived at once.
+            // Even the shortest pause lets the caller do its other work, however many
+            // acknowledgements have arrived at once.
             self.next_burst.get_or_insert_with(|| {
                 now + path
                     .pause_after(self.burst * SEGMENT_BYTES)
@@ -176,7 +178,8 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// Creates the links of a new process, which the random number `process` tells apart from earlier processes.
+    /// Creates the links of a new process, which the random number `process` tells apart from
+    /// earlier processes.
     pub(crate) fn new(process: u64) -> Self {
         Self {
             last_id: StreamId { process, number: 0 },
@@ -240,7 +243,8 @@ impl Links {
         outgoing.expect("the stream is open").push(encode(message));
     }
 
-    /// Begins a new bulk stream to a node. What the node doesn't have of the last bulk stream is lost.
+    /// Begins a new bulk stream to a node. What the node doesn't have of the last bulk stream is
+    /// lost.
     pub(crate) fn open_bulk(&mut self, to: u32) {
         self.last_id.number += 1;
         let link = self.links.entry(to).or_default();
@@ -268,7 +272,8 @@ impl Links {
             .push(Body::Signal(signal));
     }
 
-    /// Handles a packet of a node. Only the `donor`, which this member has asked last, may send the long first part of a snapshot.
+    /// Handles a packet of a node. Only the `donor`, which this member has asked last, may send the
+    /// long first part of a snapshot.
     pub(crate) fn receive(
         &mut self,
         now: Duration,
@@ -319,8 +324,8 @@ impl Links {
         received
     }
 
-    /// Sends the signals, the segments that the windows allow, and the acknowledgements that are due. Returns true if it has sent a
-    /// segment, so that a stream may have room again.
+    /// Sends the signals, the segments that the windows allow, and the acknowledgements that are
+    /// due. Returns true if it has sent a segment, so that a stream may have room again.
     pub(crate) fn flush(&mut self, now: Duration, channel: u64, peers: &mut Peers) -> bool {
         let mut has_sent = false;
         for (&to, link) in &mut self.links {
@@ -347,7 +352,8 @@ impl Links {
         has_sent
     }
 
-    /// Forgets the links whose streams are dead, except to the nodes for which `is_needed` returns true.
+    /// Forgets the links whose streams are dead, except to the nodes for which `is_needed` returns
+    /// true.
     pub(crate) fn close_dead(&mut self, is_needed: impl Fn(u32) -> bool) {
         let is_dead = |it: &Outgoing| it.timeouts >= TIMEOUTS_MAX;
         self.links.retain(|node, link| {

@@ -1,7 +1,7 @@
 //! A replica's log: a snapshot, and the entries after it, as in Raft.
 //!
-//! The log is changed only through [`Record`]s, which the caller appends to a file. Replaying the stored records in order restores the log
-//! after a restart.
+//! The log is changed only through [`Record`]s, which the caller appends to a file. Replaying the
+//! stored records in order restores the log after a restart.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -89,8 +89,9 @@ impl Log {
         self.generation = self.generation.max(generation);
     }
 
-    /// Records the condition in which the log's file was found. Unless that is [`LogCondition::Sound`], the log loses its identity: it may
-    /// have lost entries, and the original of a copy may still be running. Store [`Log::to_record`] before any other record.
+    /// Records the condition in which the log's file was found. Unless that is
+    /// [`LogCondition::Sound`], the log loses its identity: it may have lost entries, and the
+    /// original of a copy may still be running. Store [`Log::to_record`] before any other record.
     pub fn set_found_condition(&mut self, condition: LogCondition) {
         self.condition = self.condition.min(condition);
         if condition != LogCondition::Sound {
@@ -110,14 +111,15 @@ impl Log {
         }
     }
 
-    /// Drops the snapshot and the entries, because the state is lost. Store [`Log::to_record`] before any other record.
+    /// Drops the snapshot and the entries, because the state is lost. Store [`Log::to_record`]
+    /// before any other record.
     pub fn lose_state(&mut self) {
         self.rebase(None);
         self.set_found_condition(LogCondition::Damaged);
     }
 
-    /// Drops the snapshot of an [empty](Log::is_empty) log, so that the state is the initial one. Store [`Log::to_record`] before any other
-    /// record.
+    /// Drops the snapshot of an [empty](Log::is_empty) log, so that the state is the initial one.
+    /// Store [`Log::to_record`] before any other record.
     pub fn forget_snapshot(&mut self) {
         if self.is_empty() {
             self.rebase(None);
@@ -130,21 +132,23 @@ impl Log {
         Record(Change::All(Box::new(self.clone())))
     }
 
-    /// Returns the snapshot's file, which the state is to be loaded from, and the number of commands in the snapshot; `None` if the
-    /// state is the initial one.
+    /// Returns the snapshot's file, which the state is to be loaded from, and the number of
+    /// commands in the snapshot; `None` if the state is the initial one.
     #[must_use]
     pub fn snapshot(&self) -> Option<(Option<SnapshotFile>, u64)> {
         let base = self.base.as_ref()?;
         Some((base.file, base.sessions.commands))
     }
 
-    /// Returns the index of the last command that a state's own store must have, to go on from the snapshot.
+    /// Returns the index of the last command that a state's own store must have, to go on from the
+    /// snapshot.
     #[must_use]
     pub fn last_executed(&self) -> u64 {
         self.base.as_ref().map_or(0, |base| base.sessions.executed)
     }
 
-    /// Returns the version of the state that was in force at the snapshot; 0 for an [empty](Log::is_empty) log.
+    /// Returns the version of the state that was in force at the snapshot; 0 for an
+    /// [empty](Log::is_empty) log.
     #[must_use]
     pub fn state_version(&self) -> u32 {
         let base = self.base.as_ref().filter(|_| !self.is_empty());
@@ -189,7 +193,8 @@ impl Log {
         self.position(index).unwrap_or_default()
     }
 
-    /// Returns the agreed time of the last entry, even if the snapshot has replaced it; `None` without a snapshot.
+    /// Returns the agreed time of the last entry, even if the snapshot has replaced it; `None`
+    /// without a snapshot.
     pub(crate) fn last_time(&self) -> Option<Duration> {
         let base = self.base.as_ref()?.sessions.time;
         Some(self.entries.back().map_or(base, |it| it.time))
@@ -223,8 +228,9 @@ impl Log {
         ends
     }
 
-    /// Returns the last position that this log shares with another log, whose terms end at the positions `others`. Returns `None` if the
-    /// snapshot has replaced that position. Within one term, all logs have the same entries up to where they end.
+    /// Returns the last position that this log shares with another log, whose terms end at the
+    /// positions `others`. Returns `None` if the snapshot has replaced that position. Within one
+    /// term, all logs have the same entries up to where they end.
     pub(crate) fn last_common_position(&self, others: &[Position]) -> Option<Position> {
         let shared = self.term_ends().into_iter().filter_map(|own| {
             let other = others.iter().find(|other| other.term == own.term)?;
@@ -262,7 +268,8 @@ impl Log {
         self.entries.range(place(after)..place(until.max(after)))
     }
 
-    /// Replaces the snapshot. The entries after the new snapshot stay if this log has the snapshot's last entry.
+    /// Replaces the snapshot. The entries after the new snapshot stay if this log has the
+    /// snapshot's last entry.
     pub(crate) fn rebase(&mut self, base: Option<Snapshot>) {
         let last = base.as_ref().map(|base| base.last);
         let dropped = match last.filter(|last| self.contains(*last)) {

@@ -1,5 +1,5 @@
-//! The outputs of a [`Replica`](crate::Replica): the disk writes and work on the program's state that its caller has to carry
-//! out, and the answers and warnings that it reports.
+//! The outputs of a [`Replica`](crate::Replica): the disk writes and work on the program's state
+//! that its caller has to carry out, and the answers and warnings that it reports.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,27 +13,32 @@ use crate::Replica;
 use crate::format::stored::{Record, SnapshotFile};
 use crate::{Answer, Apply, Compaction, Failure, Voters};
 
-/// Something that the caller must do, in order. The caller keeps each [`SnapshotFile`] as long as [`Replica::files`] lists it.
+/// Something that the caller must do, in order. The caller keeps each [`SnapshotFile`] as long as
+/// [`Replica::files`] lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Output {
-    /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together, in order.
+    /// Store this record, then call [`Replica::on_saved`]. Several records may be stored together,
+    /// in order.
     Save {
         /// Number of the record.
         id: u64,
         /// The record.
         record: Record,
     },
-    /// [Run](Apply::run) these commands on the state, then call [`Replica::on_applied`]. The next ones come after that call.
+    /// [Run](Apply::run) these commands on the state, then call [`Replica::on_applied`]. The next
+    /// ones come after that call.
     ///
-    /// This output, [`Output::Compact`], [`Output::Digest`], [`Output::Load`] and [`Output::Read`] must reach the state in their order.
+    /// This output, [`Output::Compact`], [`Output::Digest`], [`Output::Load`] and [`Output::Read`]
+    /// must reach the state in their order.
     Apply(Box<Apply>),
     /// Make a snapshot, then call [`Replica::on_compacted`]. Commands go on meanwhile.
     Compact(Box<Compaction>),
-    /// Compute a digest of the state as it is now, then call [`Replica::on_digested`]. Commands go on meanwhile. As for a snapshot, the
-    /// caller may use a copy of the state.
+    /// Compute a digest of the state as it is now, then call [`Replica::on_digested`]. Commands go
+    /// on meanwhile. As for a snapshot, the caller may use a copy of the state.
     Digest(Box<Compaction>),
-    /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is applied meanwhile.
+    /// Replace the state by the one in this file, then call [`Replica::on_loaded`]. No command is
+    /// applied meanwhile.
     Load {
         /// The snapshot.
         file: SnapshotFile,
@@ -42,8 +47,9 @@ pub enum Output {
     },
     /// Read a part of a snapshot for another member, then call [`Replica::on_part_read`].
     ReadPart(Part),
-    /// Store a part of another member's snapshot, then call [`Replica::on_part_written`]. Parts come in order, from offset 0. After the
-    /// last one, compare the checksum and make the file durable.
+    /// Store a part of another member's snapshot, then call [`Replica::on_part_written`]. Parts
+    /// come in order, from offset 0. After the last one, compare the checksum and make the file
+    /// durable.
     WritePart {
         /// The snapshot.
         file: SnapshotFile,
@@ -52,8 +58,9 @@ pub enum Output {
         /// The part.
         bytes: Bytes,
     },
-    /// Write to the *archive*, then call [`Replica::on_archived`]. That temporary file has old entries for members that are catching up. It
-    /// needs no sync, and can be removed whenever [`Replica::has_archive`] is false.
+    /// Write to the *archive*, then call [`Replica::on_archived`]. That temporary file has old
+    /// entries for members that are catching up. It needs no sync, and can be removed whenever
+    /// [`Replica::has_archive`] is false.
     WriteArchive {
         /// The position in the file, in bytes.
         offset: u64,
@@ -69,13 +76,15 @@ pub enum Output {
         /// What has come of it.
         answer: Answer,
     },
-    /// The state now has everything that was committed when this read was requested: see [`Replica::read`].
+    /// The state now has everything that was committed when this read was requested: see
+    /// [`Replica::read`].
     Read(u64),
     /// A change of the voters is committed.
     Voters(Voters),
     /// A command wasn't applied.
     Failed(CommandExcerpt, Failure),
-    /// A command has had a different effect on another member, so `apply` isn't deterministic, or a state is damaged.
+    /// A command has had a different effect on another member, so `apply` isn't deterministic, or a
+    /// state is damaged.
     Differs {
         /// The other member.
         node: u32,
@@ -84,10 +93,12 @@ pub enum Output {
         /// The index of the last command after which no difference was seen.
         equal: u64,
     },
-    /// The given member needs a snapshot, but gets none from this member, whose state differs from another member's state.
+    /// The given member needs a snapshot, but gets none from this member, whose state differs from
+    /// another member's state.
     NoDonor(u32),
-    /// The state has commands that the other members haven't agreed on, for example after damage that went unnoticed. The next record drops
-    /// the log, so keep a copy of the log. Pending commands get [`Answer::Unknown`].
+    /// The state has commands that the other members haven't agreed on, for example after damage
+    /// that went unnoticed. The next record drops the log, so keep a copy of the log. Pending
+    /// commands get [`Answer::Unknown`].
     Diverged,
     /// The given member has the log of another cluster. The two replicas ignore each other.
     Unrelated(u32),
@@ -156,7 +167,8 @@ impl fmt::Display for CommandExcerpt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Stop {
-    /// Another disk was started with this node's id, and the voters have agreed to retire this disk.
+    /// Another disk was started with this node's id, and the voters have agreed to retire this
+    /// disk.
     Retired,
     /// The other nodes went on without this disk: an operator has recovered the cluster.
     ShutOut,

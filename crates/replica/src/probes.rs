@@ -1,8 +1,10 @@
-//! Finds a sequencer that is gone or sick, from the answers that the [peers' records](crate::peers) show.
+//! Finds a sequencer that is gone or sick, from the answers that the [peers' records](crate::peers)
+//! show.
 //!
-//! While a replica waits for other members, it *checks* their records once a period. Silence is counted in checks, so a member that was
-//! paused itself suspects nobody. A node that answers pings may still have left the term. So after a change of the members, or if the
-//! commits stop, the replica sends *probes* of its own, and then only the answers to these probes count.
+//! While a replica waits for other members, it *checks* their records once a period. Silence is
+//! counted in checks, so a member that was paused itself suspects nobody. A node that answers pings
+//! may still have left the term. So after a change of the members, or if the commits stop, the
+//! replica sends *probes* of its own, and then only the answers to these probes count.
 //!
 //! An acknowledgement shows as much as the answer to a ping. So a command that comes alone, and is
 //! acknowledged and committed in the usual time, needs no pings.
@@ -19,38 +21,44 @@ use crate::peers::{PERIOD, Peers, ROUNDS};
 const VOTERS_MAX: usize = 5;
 /// Nodes without a vote may be many, so their period is this many times as long.
 const NON_VOTER_FACTOR: u32 = 4;
-/// While nothing new happens, the period grows by its first length after each [`ROUNDS`] checks, up to this limit.
+/// While nothing new happens, the period grows by its first length after each [`ROUNDS`] checks, up
+/// to this limit.
 const PERIOD_MAX: Duration = Duration::from_secs(1);
 
-/// A member is silent once it has not answered for this many checks. If the ring has lost the member too, half as many are enough,
-/// whatever the tolerance.
+/// A member is silent once it has not answered for this many checks. If the ring has lost the
+/// member too, half as many are enough, whatever the tolerance.
 const SILENT_CHECKS: u32 = 10;
 /// After this many checks without a commit, the members are probed.
 const STALLED_CHECKS: u32 = 5;
-/// The sequencer is slow if its delays add up to this much more than five quarters of a majority's. Three lost pings, a stall of 75 ms, or
-/// an extra 8 ms on each answer are enough.
+/// The sequencer is slow if its delays add up to this much more than five quarters of a majority's.
+/// Three lost pings, a stall of 75 ms, or an extra 8 ms on each answer are enough.
 const EXCESS: Duration = Duration::from_millis(250);
 /// Calls that are closer together than this overlap or soon will, so that their acknowledgements
 /// would hide a slow sequencer. They are accompanied by pings.
 const CALL_GAP: Duration = Duration::from_millis(100);
 /// After a late or missing acknowledgement, all calls are accompanied by pings for this long.
 const DOUBT_TIME: Duration = Duration::from_secs(2);
-/// A member remembers an *alarm* for this long. An alarm means that the member has left a term because other members were silent or slow.
+/// A member remembers an *alarm* for this long. An alarm means that the member has left a term
+/// because other members were silent or slow.
 const ALARM_MEMORY: Duration = Duration::from_secs(10);
-/// This many recent alarms are normal. Each further one doubles the tolerance, at most [`DOUBLINGS_MAX`] times.
+/// This many recent alarms are normal. Each further one doubles the tolerance, at most
+/// [`DOUBLINGS_MAX`] times.
 const ALARMS_FREE: u32 = 2;
 /// The tolerance doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 /// After a long message, its receiver may need this long to decode and copy it.
 const BUSY_TIME: Duration = Duration::from_secs(2);
-/// The tolerance under load. The sequencer has the most work, so it answers late whichever node has the role.
+/// The tolerance under load. The sequencer has the most work, so it answers late whichever node has
+/// the role.
 const LOAD_TOLERANCE: u32 = 4;
-/// Once the role has moved under load, the tolerance is highest while that load lasts, for at most this long.
+/// Once the role has moved under load, the tolerance is highest while that load lasts, for at most
+/// this long.
 const MOVE_MEMORY: Duration = Duration::from_mins(10);
 /// A sequencer that was given up isn't handed the role back for this long.
 const AVOIDANCE: Duration = Duration::from_secs(30);
 
-/// What a member remembers of earlier terms, so that the sequencer's role doesn't go back and forth.
+/// What a member remembers of earlier terms, so that the sequencer's role doesn't go back and
+/// forth.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Damping {
@@ -65,13 +73,15 @@ pub(crate) struct Damping {
 }
 
 impl Damping {
-    /// Records that this member has left a term because of members that the ring still has. They may only have been slow.
+    /// Records that this member has left a term because of members that the ring still has. They
+    /// may only have been slow.
     pub(crate) fn on_alarm(&mut self, now: Duration) {
         let limit = now + ALARM_MEMORY * (ALARMS_FREE + DOUBLINGS_MAX);
         self.alarms_forgotten_at = limit.min(self.alarms_forgotten_at.max(now) + ALARM_MEMORY);
     }
 
-    /// Raises the tolerance while a long message is in flight, since a new term would have to send that message again.
+    /// Raises the tolerance while a long message is in flight, since a new term would have to send
+    /// that message again.
     pub(crate) fn on_long_message(&mut self, now: Duration) {
         self.busy_until = now + BUSY_TIME;
     }
@@ -92,7 +102,8 @@ impl Damping {
             .max(1 << alarms.saturating_sub(ALARMS_FREE).min(DOUBLINGS_MAX))
     }
 
-    /// Records that this member has given up a sequencer, so that it doesn't hand the role back soon.
+    /// Records that this member has given up a sequencer, so that it doesn't hand the role back
+    /// soon.
     pub(crate) fn avoid_sequencer(&mut self, now: Duration, node: u32) {
         self.avoided.retain(|_, until| *until > now);
         self.avoided.insert(node, now + AVOIDANCE);
@@ -125,7 +136,8 @@ pub(crate) struct Probes {
     last_at: Duration,
     /// The time between two checks, before it grows.
     period: Duration,
-    /// The number of checks since the last call, commit or [request](Probes::request); `None` before the first.
+    /// The number of checks since the last call, commit or [request](Probes::request); `None`
+    /// before the first.
     idle_checks: Option<u32>,
     /// The commit index at the last check.
     committed: u64,
@@ -133,7 +145,8 @@ pub(crate) struct Probes {
     stalled_checks: u32,
     /// True if the next check has to probe all members.
     is_requested: bool,
-    /// The number of checks for which this member's last command or read still counts. Without calls, nobody suffers from a slow sequencer.
+    /// The number of checks for which this member's last command or read still counts. Without
+    /// calls, nobody suffers from a slow sequencer.
     call_checks: u32,
     /// True if the sequencer's delays are approaching the limit, so that the checks continue.
     is_wary: bool,
@@ -165,7 +178,8 @@ impl Probes {
         }
     }
 
-    /// Returns when the next check is due, if one is. `waits` is true if this member still waits for others.
+    /// Returns when the next check is due, if one is. `waits` is true if this member still waits
+    /// for others.
     pub(crate) fn due(&self, waits: bool) -> Option<Duration> {
         let is_wanted = waits || self.idle_checks == Some(0) || self.is_wary;
         is_wanted.then(|| {
@@ -278,7 +292,8 @@ impl Probes {
         self.members.get(&node).is_some_and(|it| it.checks >= limit)
     }
 
-    /// Compares the sequencer with the other voters. Returns true if this member and a majority of the voters find it slow.
+    /// Compares the sequencer with the other voters. Returns true if this member and a majority of
+    /// the voters find it slow.
     pub(crate) fn is_sequencer_slow(
         &mut self,
         now: Duration,
@@ -307,8 +322,8 @@ mod tests {
 
     use super::*;
 
-    /// Node 1 has calls for the sequencer 2. `delay` says how long a node's datagrams take. Returns when node 1 finds the sequencer slow,
-    /// in ms.
+    /// Node 1 has calls for the sequencer 2. `delay` says how long a node's datagrams take. Returns
+    /// when node 1 finds the sequencer slow, in ms.
     fn deposed_after(delay: impl Fn(u32, u64) -> Option<u64>) -> Option<u64> {
         let voters = Voters::first((1..=3).map(|node| (node, Some(node.into()))));
         let (mut probes, mut flying) = (Probes::default(), Vec::<(u64, u32, u32, Vec<u8>)>::new());

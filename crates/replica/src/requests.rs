@@ -1,8 +1,9 @@
-//! Request ids, under which a caller may repeat a command on any node without having it applied twice.
+//! Request ids, under which a caller may repeat a command on any node without having it applied
+//! twice.
 //!
-//! The table of ids is part of the replicated state. Its size is bounded, so it forgets the oldest ids. An id contains its age, and so a
-//! forgotten id can be told from a new id, and is refused (as in Lee and others, "Implementing Linearizability at Large Scale and Low
-//! Latency", 2015).
+//! The table of ids is part of the replicated state. Its size is bounded, so it forgets the oldest
+//! ids. An id contains its age, and so a forgotten id can be told from a new id, and is refused (as
+//! in Lee and others, "Implementing Linearizability at Large Scale and Low Latency", 2015).
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -16,9 +17,11 @@ use crate::Answer;
 use crate::format::stored::{FirstUse, RequestId, RequestRun, Requests};
 use crate::log::to_usize;
 
-// All replicas must use the same limits on ids, because these limits decide whether a command is applied.
+// All replicas must use the same limits on ids, because these limits decide whether a command is
+// applied.
 
-/// An id is remembered for at least this much agreed time after its first use, which allows for several timeouts and retries.
+/// An id is remembered for at least this much agreed time after its first use, which allows for
+/// several timeouts and retries.
 const RETENTION: Duration = Duration::from_secs(30);
 /// The number of ids in a run.
 const RUN_IDS: usize = 4096;
@@ -34,7 +37,8 @@ const NO_REPLY: u64 = u64::MAX - 1;
 const REPLY_BYTES_MAX: usize = 16 << 20;
 
 impl RequestId {
-    /// Creates an id from the number of commands that are known to be committed, and a random number.
+    /// Creates an id from the number of commands that are known to be committed, and a random
+    /// number.
     #[must_use]
     pub fn new(after: u64, random: u64) -> Self {
         Self { after, random }
@@ -148,25 +152,29 @@ impl Requests {
         });
     }
 
-    /// Refuses the unknown ids from before an epoch, because their commands may have been applied and then lost.
+    /// Refuses the unknown ids from before an epoch, because their commands may have been applied
+    /// and then lost.
     pub(crate) fn begin_epoch(&mut self, epoch: u64) {
         self.oldest = RequestId::new(epoch, 0);
     }
 
-    /// Returns the answer to a command that must not be applied; `None` if its id is new. The state has `commands` commands.
+    /// Returns the answer to a command that must not be applied; `None` if its id is new. The state
+    /// has `commands` commands.
     pub(crate) fn answer(&self, id: RequestId, digest: u64, commands: u64) -> Option<Answer> {
         let newest = self
             .used
             .get(&id)
             .map(|it| (*it, self.replies.get(&id).map(|it| &it[..])));
-        // An id is never from the future when it is used, so most new ids are above the ids of all runs.
+        // An id is never from the future when it is used, so most new ids are above the ids of all
+        // runs.
         let Some((first, reply)) = newest.or_else(|| {
             self.runs
                 .iter()
                 .filter(|it| id <= it.highest)
                 .find_map(|it| it.find(id))
         }) else {
-            // An id from the future was made by another cluster, or by hand. Such ids would push all true ids out of the table.
+            // An id from the future was made by another cluster, or by hand. Such ids would push
+            // all true ids out of the table.
             if id < self.oldest || id.after > commands {
                 return Some(Answer::RequestExpired);
             }

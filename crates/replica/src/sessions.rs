@@ -1,6 +1,7 @@
-//! Client sessions, as in Raft: each command is applied once, however often it was sent. A command's reply is kept until the process that
-//! issued the command has it. The sessions are part of the replicated state, and also hold the highest fencing token of each fence,
-//! the request ids and the agreed time.
+//! Client sessions, as in Raft: each command is applied once, however often it was sent. A
+//! command's reply is kept until the process that issued the command has it. The sessions are part
+//! of the replicated state, and also hold the highest fencing token of each fence, the request ids
+//! and the agreed time.
 
 use alloc::collections::BTreeSet;
 
@@ -14,10 +15,11 @@ const SKIPPED_MAX: usize = 1024;
 /// A new epoch leaves out at least this many indices if the clock is behind.
 const EPOCH_GAP: u64 = 1 << 40;
 
-/// Returns the epoch that begins after the command with the index `last`, at `micros` microseconds since 1970.
+/// Returns the epoch that begins after the command with the index `last`, at `micros` microseconds
+/// since 1970.
 ///
-/// The epoch must exceed the indices of lost commands, which nobody knows. The time does, even if one backup is restored twice, because no
-/// replica keeps up a command in every microsecond.
+/// The epoch must exceed the indices of lost commands, which nobody knows. The time does, even if
+/// one backup is restored twice, because no replica keeps up a command in every microsecond.
 fn next_epoch(last: u64, micros: u64) -> u64 {
     if micros > last.max(EPOCH_GAP) {
         micros
@@ -73,10 +75,12 @@ impl Sessions {
         }
     }
 
-    /// Applies a command if it is the next command of its process, its condition holds, and its index isn't among `skips`. A process
-    /// resends its commands until they are committed, beginning with its first uncommitted command, so the log may repeat a command.
+    /// Applies a command if it is the next command of its process, its condition holds, and its
+    /// index isn't among `skips`. A process resends its commands until they are committed,
+    /// beginning with its first uncommitted command, so the log may repeat a command.
     ///
-    /// Returns the state's reply if this call has applied the command. A reply that is repeated for a known request id isn't returned.
+    /// Returns the state's reply if this call has applied the command. A reply that is repeated for
+    /// a known request id isn't returned.
     pub(crate) fn apply(
         &mut self,
         command: &Command,
@@ -121,7 +125,8 @@ impl Sessions {
         })
     }
 
-    /// Returns the answer to a command whose condition doesn't hold; `None` if it holds. A higher fencing token is recorded.
+    /// Returns the answer to a command whose condition doesn't hold; `None` if it holds. A higher
+    /// fencing token is recorded.
     fn refusal(&mut self, condition: &Condition) -> Option<Answer> {
         match condition {
             Condition::Owners(owners) => {
@@ -146,7 +151,8 @@ impl Sessions {
         }
     }
 
-    /// Gives a command the next index, and has the state apply it unless that index is among `skips`.
+    /// Gives a command the next index, and has the state apply it unless that index is among
+    /// `skips`.
     fn execute(
         &mut self,
         payload: &[u8],
@@ -186,7 +192,8 @@ impl Sessions {
             .filter(|it| it.incarnation == incarnation)
     }
 
-    /// Returns the answers to a process's commands from number `first` on, as far as they have been applied.
+    /// Returns the answers to a process's commands from number `first` on, as far as they have been
+    /// applied.
     pub(crate) fn answers(
         &self,
         node: u32,

@@ -1,7 +1,9 @@
-//! One direction of a link between two members: messages of any length arrive once and in order, over datagrams that may not.
+//! One direction of a link between two members: messages of any length arrive once and in order,
+//! over datagrams that may not.
 //!
-//! This is TCP's sliding window with selective acknowledgements. A segment counts as lost once a segment that was sent later has
-//! arrived, and it has then had as much time as the path has been seen to reorder segments (RACK, RFC 8985).
+//! This is TCP's sliding window with selective acknowledgements. A segment counts as lost once a
+//! segment that was sent later has arrived, and it has then had as much time as the path has been
+//! seen to reorder segments (RACK, RFC 8985).
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -19,11 +21,13 @@ use crate::peers::path::{ACK_DELAY, Path, SEGMENT_BYTES, SEGMENTS_MAX};
 pub const COMMAND_BYTES_MAX: usize = 16 << 20;
 /// The most bytes in a message: the longest command, and the short commands that share its message.
 pub(crate) const MESSAGE_BYTES_MAX: usize = COMMAND_BYTES_MAX + (1 << 20);
-/// The most bytes in a message that a donor was asked for. A snapshot's first part has all request ids and unconfirmed replies.
+/// The most bytes in a message that a donor was asked for. A snapshot's first part has all request
+/// ids and unconfirmed replies.
 pub(crate) const PIECE_BYTES_MAX: usize = 512 << 20;
 /// A sender with more to send asks for an acknowledgement after this many bytes at the latest.
 const ACK_BYTES: usize = 32 * SEGMENT_BYTES;
-/// Only this many segments behind a gap are each acknowledged at once. The sender knows of the gap by then.
+/// Only this many segments behind a gap are each acknowledged at once. The sender knows of the gap
+/// by then.
 const PROMPT_ACKS: usize = 16;
 
 /// What the sender knows about a segment that it has sent.
@@ -70,7 +74,8 @@ pub(crate) struct Outgoing {
     in_flight: usize,
     /// The numbers of the segments that are lost.
     lost: BTreeSet<u64>,
-    /// The numbers of the segments that were overtaken, each with the time at which it counts as lost.
+    /// The numbers of the segments that were overtaken, each with the time at which it counts as
+    /// lost.
     overtaken: VecDeque<(u64, Duration)>,
     /// The number of bytes that were sent since the last urgent segment.
     bytes_since_urgent: usize,
@@ -101,7 +106,8 @@ impl Outgoing {
         self.unsent_bytes < SEGMENT_BYTES
     }
 
-    /// Returns the bytes that count against the path's window. A stream that nobody reads must not hold the other streams up.
+    /// Returns the bytes that count against the path's window. A stream that nobody reads must not
+    /// hold the other streams up.
     pub(crate) fn in_flight(&self) -> usize {
         if self.timeouts == 0 {
             self.in_flight
@@ -133,7 +139,8 @@ impl Outgoing {
         }
     }
 
-    /// Returns the next segment that may be sent while at most `window` bytes are in flight: a lost segment, or else a new segment.
+    /// Returns the next segment that may be sent while at most `window` bytes are in flight: a lost
+    /// segment, or else a new segment.
     pub(crate) fn poll_segment(
         &mut self,
         now: Duration,
@@ -251,8 +258,8 @@ impl Outgoing {
         }
         self.sent.drain(..whole);
         self.first = ack.next;
-        // The receiver lacks a segment that it has acknowledged, so it has restarted since. Its acknowledgements of later segments would put
-        // the timeout off again and again.
+        // The receiver lacks a segment that it has acknowledged, so it has restarted since. Its
+        // acknowledgements of later segments would put the timeout off again and again.
         if self
             .sent
             .front()
@@ -270,13 +277,15 @@ impl Outgoing {
         self.due = (!self.sent.is_empty()).then(|| now + path.timeout(0));
     }
 
-    /// Ends the backoff of retransmissions, because a datagram from the receiver shows that the path works again.
+    /// Ends the backoff of retransmissions, because a datagram from the receiver shows that the
+    /// path works again.
     pub(crate) fn end_backoff(&mut self, now: Duration, path: &Path) {
         self.due = self.due.map(|at| at.min(now + path.timeout(0)));
     }
 }
 
-/// What the receiver knows of a missing segment: the times of the first later segment that has arrived.
+/// What the receiver knows of a missing segment: the times of the first later segment that has
+/// arrived.
 #[derive(Clone, Copy, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Gap {
@@ -324,7 +333,8 @@ impl Incoming {
         self.begun.len()
     }
 
-    /// Returns false if the sender counts on segments that this end never had, as after a restart. The stream can't go on then.
+    /// Returns false if the sender counts on segments that this end never had, as after a restart.
+    /// The stream can't go on then.
     pub(crate) fn can_follow(&self, segment: &Segment) -> bool {
         segment.acknowledged <= self.next && !self.is_refused
     }
@@ -337,8 +347,8 @@ impl Incoming {
         };
     }
 
-    /// Handles a segment, and passes each message that it completes to `deliver`. Refuses the stream as soon as it announces a message of
-    /// more than `limit` bytes.
+    /// Handles a segment, and passes each message that it completes to `deliver`. Refuses the
+    /// stream as soon as it announces a message of more than `limit` bytes.
     pub(crate) fn on_segment(
         &mut self,
         now: Duration,
@@ -373,7 +383,8 @@ impl Incoming {
                     arrived_at: now,
                 }),
             ),
-            // Only arrivals are compared. The time in a queue must not count, because the sender allows a longer queue on a path that reorders.
+            // Only arrivals are compared. The time in a queue must not count, because the sender
+            // allows a longer queue on a path that reorders.
             Some(Err(gap)) if segment.sent <= gap.sent => {
                 self.reordering = self.reordering.max(now.saturating_sub(gap.arrived_at));
             }
@@ -441,7 +452,8 @@ mod tests {
         loss: u64,
     }
 
-    /// Sends messages of many lengths. Returns how long that took, and the longest time that a segment waited at the narrow link.
+    /// Sends messages of many lengths. Returns how long that took, and the longest time that a
+    /// segment waited at the narrow link.
     fn transfer(network: &Network) -> (Duration, Duration) {
         let messages: Vec<_> = (0..=200).map(|n| vec![n; usize::from(n).pow(2)]).collect();
         let (mut sender, mut receiver) = (Outgoing::default(), Incoming::default());

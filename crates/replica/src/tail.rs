@@ -1,5 +1,6 @@
-//! A queue of a term's latest entries. A member keeps one for the entries that its log can't take yet, and one for the entries that its
-//! snapshot has just replaced. The sequencer keeps one for each follower whose stream is full.
+//! A queue of a term's latest entries. A member keeps one for the entries that its log can't take
+//! yet, and one for the entries that its snapshot has just replaced. The sequencer keeps one for
+//! each follower whose stream is full.
 
 use alloc::collections::VecDeque;
 
@@ -31,7 +32,8 @@ impl Tail {
         }
     }
 
-    /// Returns the last position that this queue shares with a log whose terms end at the positions `others`.
+    /// Returns the last position that this queue shares with a log whose terms end at the positions
+    /// `others`.
     pub(crate) fn last_common_position(&self, others: &[Position]) -> Option<Position> {
         let shared = others.iter().filter_map(|other| {
             let count = self.entries.partition_point(|it| it.term <= other.term);
@@ -52,7 +54,8 @@ impl Tail {
         self.entries.range(known.min(self.entries.len())..)
     }
 
-    /// Makes the next entry follow the position `last`. The queued entries are dropped unless they end there.
+    /// Makes the next entry follow the position `last`. The queued entries are dropped unless they
+    /// end there.
     pub(crate) fn resume(&mut self, last: Position) {
         if self.end() != last {
             *self = Self {
@@ -67,8 +70,8 @@ impl Tail {
         self.entries.push_back(entry);
     }
 
-    /// Drops the oldest entries while the queue has more than `limit` bytes, but none after the index `stored`. A majority has the dropped
-    /// entries, so they can be fetched later.
+    /// Drops the oldest entries while the queue has more than `limit` bytes, but none after the
+    /// index `stored`. A majority has the dropped entries, so they can be fetched later.
     pub(crate) fn trim(&mut self, limit: usize, stored: u64) {
         while self.bytes > limit && self.before.index < stored && self.pop().is_some() {}
     }

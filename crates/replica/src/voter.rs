@@ -1,8 +1,9 @@
-//! Voters. A vote belongs to a node id and to the identity of one disk, so a machine that takes over an id doesn't inherit its vote.
+//! Voters. A vote belongs to a node id and to the identity of one disk, so a machine that takes
+//! over an id doesn't inherit its vote.
 //!
-//! A new disk gets the vote in two agreed changes. The first retires the old disk, and leaves the node without a vote. The second gives
-//! the vote to the new disk. The number of voters stays the same throughout, so each majority before a change shares a disk with each
-//! majority after it.
+//! A new disk gets the vote in two agreed changes. The first retires the old disk, and leaves the
+//! node without a vote. The second gives the vote to the new disk. The number of voters stays the
+//! same throughout, so each majority before a change shares a disk with each majority after it.
 
 use alloc::collections::BTreeSet;
 
@@ -39,13 +40,15 @@ impl Voters {
         self.get(node).is_some_and(|it| it.disk == Some(disk))
     }
 
-    /// Returns true if a requested change is complete: with `votes`, a disk has this node's vote; without, the node is no voter.
+    /// Returns true if a requested change is complete: with `votes`, a disk has this node's vote;
+    /// without, the node is no voter.
     pub fn has_change(&self, node: u32, votes: bool) -> bool {
         self.get(node)
             .map_or(!votes, |it| votes && it.disk.is_some())
     }
 
-    /// Returns true if a disk has lost a node's vote. `generation` says when the disk got the vote; `None` if it has never had one.
+    /// Returns true if a disk has lost a node's vote. `generation` says when the disk got the vote;
+    /// `None` if it has never had one.
     pub fn has_retired(&self, node: u32, disk: DiskId, generation: Option<Generation>) -> bool {
         let voter = self.get(node).filter(|it| it.disk != Some(disk));
         voter
@@ -88,7 +91,8 @@ impl Voters {
         voters
     }
 
-    /// Returns the voters with these disks. A disk that has its vote here already keeps its generation.
+    /// Returns the voters with these disks. A disk that has its vote here already keeps its
+    /// generation.
     pub(crate) fn with_disks(
         &self,
         disks: impl Iterator<Item = (u32, DiskId)>,
@@ -102,8 +106,8 @@ impl Voters {
         Self(disks.map(voter).collect())
     }
 
-    /// Returns true if each majority of these voters shares a disk with each majority of `next`, because one vote at most differs, and
-    /// no vote passes straight from one disk to another.
+    /// Returns true if each majority of these voters shares a disk with each majority of `next`,
+    /// because one vote at most differs, and no vote passes straight from one disk to another.
     pub(crate) fn may_become(&self, next: &Self) -> bool {
         let disk = |voters: &Self, node| voters.get(node).map(|it| it.disk);
         let nodes = &self.nodes() | &next.nodes();

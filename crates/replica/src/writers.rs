@@ -2,7 +2,8 @@
 
 use core::time::Duration;
 
-/// A node counts as the only writer once no other node has issued a command or a read for this long.
+/// A node counts as the only writer once no other node has issued a command or a read for this
+/// long.
 const SOLE_WRITER_TIME: Duration = Duration::from_secs(1);
 
 /// Finds out whether all commands and reads come from one node.

@@ -1,9 +1,11 @@
-//! Runs cluster members under random faults on a model of the replicated log, and checks that no item ever has two owners.
-//! `RINGWRIGHT_SCHEDULES` sets the number of schedules, and `RINGWRIGHT_SEED` replays a single schedule.
+//! Runs cluster members under random faults on a model of the replicated log, and checks that no
+//! item ever has two owners. `RINGWRIGHT_SCHEDULES` sets the number of schedules, and
+//! `RINGWRIGHT_SEED` replays a single schedule.
 //!
-//! The model does everything that a linearizable log may do: commands commit late or twice, and nodes learn of commands late, even while
-//! they believe that they are serving. Datagrams are lost, duplicated and delayed. Clocks are wrong by 1 %, processes pause and restart,
-//! and the set of voters changes.
+//! The model does everything that a linearizable log may do: commands commit late or twice, and
+//! nodes learn of commands late, even while they believe that they are serving. Datagrams are lost,
+//! duplicated and delayed. Clocks are wrong by 1 %, processes pause and restart, and the set of
+//! voters changes.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -36,7 +38,8 @@ struct ModelNode {
     /// The speed of the node's clock, in percent of the true rate.
     rate: u32,
     paused_until: Duration,
-    /// The node's side of a network partition. Only side 0 can commit commands, and only its nodes that can receive learn of them.
+    /// The node's side of a network partition. Only side 0 can commit commands, and only its nodes
+    /// that can receive learn of them.
     side: u32,
     is_send_only: bool,
     /// The commands that the node has proposed and that are not yet committed.

@@ -1,8 +1,10 @@
 //! Chat in a process group: every participant sees the same lines in the same order.
 //!
-//! `chat --me 1 --peers 127.0.0.1:7401,127.0.0.1:7402` runs node 1 of two, without encryption; use `--me 2` in a second terminal.
-//! `chat -c corosync.conf --me 1` takes the nodes from a corosync.conf, and also talks to real corosync nodes. Each input line is sent as a
-//! message; end of input leaves the cluster. `RUST_LOG` sets the log level for cluster events, by default `info`.
+//! `chat --me 1 --peers 127.0.0.1:7401,127.0.0.1:7402` runs node 1 of two, without encryption; use
+//! `--me 2` in a second terminal. `chat -c corosync.conf --me 1` takes the nodes from a
+//! corosync.conf, and also talks to real corosync nodes. Each input line is sent as a message; end
+//! of input leaves the cluster. `RUST_LOG` sets the log level for cluster events, by default
+//! `info`.
 
 use std::error::Error;
 

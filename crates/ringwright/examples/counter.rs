@@ -1,9 +1,10 @@
 //! A counter that is replicated on every node.
 //!
-//! `counter 1 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403` runs node 1 of three. Each line of input on any node adds one, and that node
-//! prints the new total once a majority has the command.
+//! `counter 1 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403` runs node 1 of three. Each line of
+//! input on any node adds one, and that node prints the new total once a majority has the command.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that
+//! file to other machines.
 
 use std::error::Error;
 

@@ -1,11 +1,15 @@
-//! A replicated map that is kept in an embedded database (redb), so that it may be far larger than the memory.
+//! A replicated map that is kept in an embedded database (redb), so that it may be far larger than
+//! the memory.
 //!
-//! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` runs node 1 of three, which serves TCP port 7000 of its address. Connect with
-//! `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or `status`.
+//! `database 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/database1` runs node 1 of three, which serves TCP
+//! port 7000 of its address. Connect with `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY`
+//! or `status`.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that
+//! file to other machines.
 //!
-//! Each node needs an IP address of its own. A Mac gets more loopback addresses with `sudo ifconfig lo0 alias 127.0.0.2`.
+//! Each node needs an IP address of its own. A Mac gets more loopback addresses with
+//! `sudo ifconfig lo0 alias 127.0.0.2`.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -49,8 +53,8 @@ impl Map {
         Ok(Self(Arc::new(database)))
     }
 
-    /// Changes the values and the applied index in one transaction. The transaction needn't be durable, because the replica's log has the
-    /// command.
+    /// Changes the values and the applied index in one transaction. The transaction needn't be
+    /// durable, because the replica's log has the command.
     fn change(
         &self,
         index: u64,

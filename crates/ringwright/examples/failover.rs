@@ -46,7 +46,8 @@ async fn main() -> Result {
     let node = builder
         .key(ringwright::key_file(key)?)
         .store(directory)
-        // Node 2 is active. Of two nodes, only the tie breaker can go on alone, so it is the standby.
+        // Node 2 is active. Of two nodes, only the tie breaker can go on alone, so it is the
+        // standby.
         .quorum(if peers.len() == 2 {
             Quorum::tie_breaker(1)
         } else {

@@ -1,11 +1,14 @@
 //! Elects one leader among the processes of a cluster.
 //!
-//! `leader --me 1 --peers 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403` runs node 1 of three on the first address. Use `--me 2` in a second
-//! terminal on the same machine. The program prints `leader` when it becomes the leader, and `follower` when it stops being the leader. At
-//! the end of its input it leaves cleanly. If you kill the leader, another process takes over when the lease has ended, so there are never
-//! two leaders.
+//! `leader --me 1 --peers
+//! 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403` runs node 1 of three on the first address. Use `--me
+//! 2` in a second terminal on the same machine. The program prints `leader` when it becomes the
+//! leader, and `follower` when it stops being the leader. At the end of its input it leaves
+//! cleanly. If you kill the leader, another process takes over when the lease has ended, so there
+//! are never two leaders.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that
+//! file to other machines.
 
 use std::collections::BTreeMap;
 use std::error::Error;

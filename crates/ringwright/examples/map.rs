@@ -1,12 +1,15 @@
 //! A replicated map that survives the loss of a minority of the nodes, served over TCP.
 //!
-//! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` runs node 1 of three, which serves TCP port 7000 of its address. Connect with
-//! `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or `watch KEY`. The answer to `set` has the number of changes so far.
+//! `map 1 127.0.0.1,127.0.0.2,127.0.0.3 /tmp/map1` runs node 1 of three, which serves TCP port 7000
+//! of its address. Connect with `nc 127.0.0.1 7000`, and type `set KEY VALUE`, `get KEY` or
+//! `watch KEY`. The answer to `set` has the number of changes so far.
 //!
-//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that file to other machines.
+//! The nodes share the key in `~/.ringwright-example-key`, which the first node creates. Copy that
+//! file to other machines.
 #![expect(clippy::disallowed_types, reason = "nothing uses the keys' order")]
 //!
-//! Each node needs an IP address of its own. A Mac gets more loopback addresses with `sudo ifconfig lo0 alias 127.0.0.2`.
+//! Each node needs an IP address of its own. A Mac gets more loopback addresses with
+//! `sudo ifconfig lo0 alias 127.0.0.2`.
 
 use std::collections::{BTreeMap, HashMap};
 use std::error::Error;

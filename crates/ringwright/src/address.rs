@@ -1,5 +1,5 @@
-//! Parses and resolves the addresses of peers, which a program passes to [`Builder::peers`](crate::Builder::peers) and
-//! `ReplicatedNode::add_peer`.
+//! Parses and resolves the addresses of peers, which a program passes to
+//! [`Builder::peers`](crate::Builder::peers) and `ReplicatedNode::add_peer`.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,10 +11,11 @@ use ringwright_runtime::platform::unbound;
 /// Debian resolves a machine's own name to this loopback address, at which no peer can reach it.
 const DEBIAN_OWN_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 1, 1);
 
-/// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or `[fd00::1]:7400`. The default port is 5405.
+/// A host's name or IP address, and a UDP port: `app-0.app:7400`, `10.0.0.1:7400` or
+/// `[fd00::1]:7400`. The default port is 5405.
 ///
-/// An address is converted from a string, a [`SocketAddr`] or an [`IpAddr`]. The conversion never fails: a malformed string is reported by
-/// the call that takes the address.
+/// An address is converted from a string, a [`SocketAddr`] or an [`IpAddr`]. The conversion never
+/// fails: a malformed string is reported by the call that takes the address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Address(String);
 
@@ -74,8 +75,8 @@ impl Address {
         }
     }
 
-    /// Like [`Address::parse`], for the address at which other nodes reach node `id`. It also checks the id, and refuses wildcard and
-    /// multicast addresses.
+    /// Like [`Address::parse`], for the address at which other nodes reach node `id`. It also
+    /// checks the id, and refuses wildcard and multicast addresses.
     pub(crate) fn of_peer(&self, id: u32) -> Result<ParsedAddress, String> {
         if id == 0 || id > u16::MAX.into() {
             return Err(format!("node id {id}: ids are 1 to 65535"));
@@ -92,7 +93,8 @@ impl Address {
 }
 
 impl ParsedAddress {
-    /// Fails if the two addresses have different IP versions, because a node has only one socket. A host name may resolve to both versions.
+    /// Fails if the two addresses have different IP versions, because a node has only one socket. A
+    /// host name may resolve to both versions.
     pub(crate) fn check_same_ip_version(&self, other: &Self) -> Result<(), String> {
         match (self, other) {
             (Self::Fixed(one), Self::Fixed(other)) if one.is_ipv6() != other.is_ipv6() => Err(
@@ -102,7 +104,8 @@ impl ParsedAddress {
         }
     }
 
-    /// Resolves this node's own address. The best address to listen on comes first: an address of this machine, and IPv4 before IPv6.
+    /// Resolves this node's own address. The best address to listen on comes first: an address of
+    /// this machine, and IPv4 before IPv6.
     pub(crate) async fn resolve_own(&self) -> Vec<SocketAddr> {
         let is_local = |ip: IpAddr| {
             let any_port = SocketAddr::new(ip, 0).into();

@@ -31,9 +31,11 @@ use crate::directory::PeerDirectory;
 use crate::node::Node;
 use crate::secret::public_credentials;
 
-/// How long to wait for the node's own name to resolve. After that, the node listens on all addresses.
+/// How long to wait for the node's own name to resolve. After that, the node listens on all
+/// addresses.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a port that is in use is tried. A previous process that is just ending may still have the port.
+/// How often a port that is in use is tried. A previous process that is just ending may still have
+/// the port.
 const BIND_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to bind the port.
 const BIND_PAUSE: Duration = Duration::from_millis(25);
@@ -71,7 +73,8 @@ pub(crate) struct Settings {
     second_addresses: BTreeMap<u32, SocketAddr>,
     /// See [`Builder::listen`].
     listen: Option<Address>,
-    /// See [`Builder::socket`]. A running node holds the lock, so that no clone of the builder starts a second node on that socket.
+    /// See [`Builder::socket`]. A running node holds the lock, so that no clone of the builder
+    /// starts a second node on that socket.
     socket: Option<Arc<Mutex<UdpSocket>>>,
     /// See [`Builder::cluster_name`].
     pub(crate) name: String,
@@ -107,7 +110,8 @@ pub(crate) struct Starting {
     listens: Vec<SocketAddr>,
 }
 
-/// Why a node can't start. After such an error nothing is running, and the other nodes have noticed nothing.
+/// Why a node can't start. After such an error nothing is running, and the other nodes have noticed
+/// nothing.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum BuildError {
@@ -211,9 +215,10 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Sets the rule for quorum, which resources and [`Members::is_quorate`](crate::Members::is_quorate) follow. Default: a majority, but
-    /// two nodes with resources have to choose. Like the peers, the rule only counts until the
-    /// node has met a majority.
+    /// Sets the rule for quorum, which resources and
+    /// [`Members::is_quorate`](crate::Members::is_quorate) follow. Default: a majority, but two
+    /// nodes with resources have to choose. Like the peers, the rule only counts until the node has
+    /// met a majority.
     pub fn quorum(mut self, quorum: Quorum) -> Self {
         self.settings.quorum = Some(quorum);
         self
@@ -244,17 +249,19 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Sets the address to listen on, such as `0.0.0.0:7400` or `[::]:7400`. Peers are only reached over the same IP version.
+    /// Sets the address to listen on, such as `0.0.0.0:7400` or `[::]:7400`. Peers are only reached
+    /// over the same IP version.
     ///
-    /// The default is this node's own address in [`Builder::peers`]. If that is a name that resolves to no address of this machine, the
-    /// node listens on all addresses, with the IP version that its name or its peers turn out to have.
+    /// The default is this node's own address in [`Builder::peers`]. If that is a name that
+    /// resolves to no address of this machine, the node listens on all addresses, with the IP
+    /// version that its name or its peers turn out to have.
     pub fn listen(mut self, address: impl Into<Address>) -> Self {
         self.settings.listen = Some(address.into());
         self
     }
 
-    /// Gives the node a UDP socket that is already bound, instead of an address to [listen](Builder::listen) on. A test can so run nodes on
-    /// ports that the system chooses:
+    /// Gives the node a UDP socket that is already bound, instead of an address to
+    /// [listen](Builder::listen) on. A test can so run nodes on ports that the system chooses:
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -274,28 +281,32 @@ impl<K> Builder<K> {
     /// # }
     /// ```
     ///
-    /// The node changes the socket's options. A clone of this builder keeps the socket open, and can start the node again on the same port.
-    /// [`Builder::start`] refuses a socket that is connected or in use, a socket together with `listen`, and any socket in a simulation.
+    /// The node changes the socket's options. A clone of this builder keeps the socket open, and
+    /// can start the node again on the same port. [`Builder::start`] refuses a socket that is
+    /// connected or in use, a socket together with `listen`, and any socket in a simulation.
     pub fn socket(mut self, socket: UdpSocket) -> Self {
         self.settings.socket = Some(Arc::new(Mutex::new(socket)));
         self
     }
 
-    /// Sets the secret with which all packets are encrypted and authenticated (AES-256, HMAC-SHA-256). It must have at least 16 random
-    /// bytes, and be the same on all nodes. Whoever has the secret can read and change everything. [`key_file`](crate::key_file) creates
-    /// and reads a file with such a secret.
+    /// Sets the secret with which all packets are encrypted and authenticated (AES-256,
+    /// HMAC-SHA-256). It must have at least 16 random bytes, and be the same on all nodes. Whoever
+    /// has the secret can read and change everything. [`key_file`](crate::key_file) creates and
+    /// reads a file with such a secret.
     pub fn key(mut self, secret: impl AsRef<[u8]>) -> Self {
         self.settings.key = Some(Secret::new(secret.as_ref()));
         self
     }
 
-    /// Turns encryption and authentication off. **Anybody who can send a packet to a node can then read and change everything.**
+    /// Turns encryption and authentication off. **Anybody who can send a packet to a node can then
+    /// read and change everything.**
     pub fn clear_text(mut self) -> Self {
         self.settings.is_clear = true;
         self
     }
 
-    /// Sets the cluster's name. Nodes with different names ignore each other, even if they have the same key, or none. Default: empty.
+    /// Sets the cluster's name. Nodes with different names ignore each other, even if they have the
+    /// same key, or none. Default: empty.
     pub fn cluster_name(mut self, name: impl Into<String>) -> Self {
         self.settings.name = name.into();
         self
@@ -318,16 +329,18 @@ impl<K> Builder<K> {
     /// Default: 3 s. As in corosync, 650 ms are added for each node beyond two, and the sum must be
     /// at least 30 ms. It must be the same on all nodes.
     ///
-    /// Setting it also makes failure detection patient: the ring waits for this timeout, and then 1.2 times as long again, before it
-    /// excludes a silent node. Leases last for both times together.
+    /// Setting it also makes failure detection patient: the ring waits for this timeout, and then
+    /// 1.2 times as long again, before it excludes a silent node. Leases last for both times
+    /// together.
     pub fn token_timeout(mut self, timeout: Duration) -> Self {
         self.settings.timing.token = Some(ringwright_node::unstable::token_millis(timeout));
         self
     }
 
-    /// Chooses how quickly a silent node is excluded. A fast ring excludes a host that is silent for about a tenth of a second, and moves
-    /// its leaderships. A patient ring waits as long as corosync does. Default: fast, unless [`Builder::token_timeout`] is set or another
-    /// member needs a patient ring.
+    /// Chooses how quickly a silent node is excluded. A fast ring excludes a host that is silent
+    /// for about a tenth of a second, and moves its leaderships. A patient ring waits as long as
+    /// corosync does. Default: fast, unless [`Builder::token_timeout`] is set or another member
+    /// needs a patient ring.
     pub fn failure_detection(mut self, choice: FailureDetection) -> Self {
         self.settings.timing.failure_detection = choice;
         self
@@ -335,8 +348,9 @@ impl<K> Builder<K> {
 }
 
 impl Builder {
-    /// Starts the node on a thread of its own, so that it keeps running while the program blocks its runtime. This call doesn't wait for
-    /// the other nodes. In a simulation, the node runs on the caller's thread.
+    /// Starts the node on a thread of its own, so that it keeps running while the program blocks
+    /// its runtime. This call doesn't wait for the other nodes. In a simulation, the node runs on
+    /// the caller's thread.
     ///
     /// Cancel safe: if the future is dropped, the node leaves again.
     ///
@@ -582,7 +596,8 @@ impl Settings {
         }
     }
 
-    /// Checks the socket that the program has given, if any, locks it, and makes its address the address to listen on.
+    /// Checks the socket that the program has given, if any, locks it, and makes its address the
+    /// address to listen on.
     async fn claim_socket(&mut self) -> Result<Option<OwnedMutexGuard<UdpSocket>>, String> {
         let Some(socket) = self.socket.take() else {
             return Ok(None);
@@ -610,7 +625,8 @@ impl Settings {
         Ok(Some(socket))
     }
 
-    /// Derives the credentials from the key settings, and checks that those settings are consistent.
+    /// Derives the credentials from the key settings, and checks that those settings are
+    /// consistent.
     fn credentials(&self) -> Result<Credentials, BuildError> {
         match (&self.key, self.is_clear) {
             (None, false) => Err(BuildError::NoKey),
@@ -660,7 +676,8 @@ impl Settings {
         }
     }
 
-    /// Returns the addresses on which the node may listen, in order of preference. `own` is its own entry among the peers.
+    /// Returns the addresses on which the node may listen, in order of preference. `own` is its own
+    /// entry among the peers.
     async fn listen_addresses(&self, own: &ParsedAddress) -> Result<Vec<SocketAddr>, BuildError> {
         if let Some(listen) = &self.listen {
             let place = listen.parse().map_err(BuildError::Invalid)?;
@@ -674,7 +691,8 @@ impl Settings {
         let mut found = timeout(RESOLVE_TIMEOUT, own.resolve_own())
             .await
             .unwrap_or_default();
-        // A name may resolve to an address that is forwarded to this machine, as in a container. So the last resort is all addresses.
+        // A name may resolve to an address that is forwarded to this machine, as in a container. So
+        // the last resort is all addresses.
         if let ParsedAddress::Named(_, port) = own {
             found.push((Ipv4Addr::UNSPECIFIED, *port).into());
         }
@@ -700,7 +718,8 @@ async fn lock(directory: PathBuf) -> Result<files::Lock, BuildError> {
     Err(BuildError::Locked(directory))
 }
 
-/// Binds the first of these addresses that exists on this machine, unless the program has `given` a socket.
+/// Binds the first of these addresses that exists on this machine, unless the program has `given` a
+/// socket.
 async fn bind(
     directory: &mut PeerDirectory,
     listens: &[SocketAddr],

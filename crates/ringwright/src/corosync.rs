@@ -1,4 +1,5 @@
-//! A node in a ring of corosync nodes, configured by their corosync.conf. This module needs the feature `corosync-conf`.
+//! A node in a ring of corosync nodes, configured by their corosync.conf. This module needs the
+//! feature `corosync-conf`.
 //!
 //! ```no_run
 //! use ringwright::corosync::Conf;
@@ -24,7 +25,8 @@ use tokio::sync::watch;
 
 use crate::{BuildError, Ended, Node};
 
-/// Why a corosync.conf can't be read or applied. The text names the file or the setting. Nothing was changed.
+/// Why a corosync.conf can't be read or applied. The text names the file or the setting. Nothing
+/// was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ConfError(String);
@@ -48,7 +50,8 @@ impl Conf {
     /// corosync.conf outside `/etc` is read from the real disk, and all hosts get the same key.
     ///
     /// # Errors
-    /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve, or `me` isn't listed.
+    /// Fails if a file can't be read, a setting is invalid or unsupported, a name doesn't resolve,
+    /// or `me` isn't listed.
     pub async fn read(path: impl AsRef<Path>, me: impl Into<NodeId>) -> Result<Self, ConfError> {
         observer::tell(observer::Event::NodeStarts);
         let me = me.into().0;
@@ -66,7 +69,8 @@ impl Conf {
             .map_err(ConfError::new)
     }
 
-    /// Sets the directory for state that survives a restart. Default: the file's `system.state_dir`, or else `/var/lib/corosync`.
+    /// Sets the directory for state that survives a restart. Default: the file's
+    /// `system.state_dir`, or else `/var/lib/corosync`.
     pub fn store(mut self, directory: impl AsRef<Path>) -> Self {
         directory.as_ref().clone_into(&mut self.0.state_dir);
         self
@@ -74,8 +78,8 @@ impl Conf {
 
     /// Starts the node on a thread of its own.
     ///
-    /// The node waits, and logs why, while its address is missing, its port is in use, or its disk is full. Calls on the node wait with it,
-    /// without a timeout.
+    /// The node waits, and logs why, while its address is missing, its port is in use, or its disk
+    /// is full. Calls on the node wait with it, without a timeout.
     ///
     /// # Errors
     /// Fails if the settings contradict each other, or the directory can't be used.
@@ -119,8 +123,8 @@ impl Peer {
         &self.node
     }
 
-    /// Waits until an operator has asked all members to read their files again, as with `corosync-cfgtool -R`. Answer that request with
-    /// [`Peer::reconfigure`]. Cancel safe.
+    /// Waits until an operator has asked all members to read their files again, as with
+    /// `corosync-cfgtool -R`. Answer that request with [`Peer::reconfigure`]. Cancel safe.
     ///
     /// # Errors
     /// Fails if the node has ended.
@@ -135,11 +139,13 @@ impl Peer {
         }
     }
 
-    /// Applies the nodes, timers, votes, links and key of a changed file. The transport, the node's own address and its directory stay as
-    /// they are. If the future is dropped, the call takes effect completely or not at all.
+    /// Applies the nodes, timers, votes, links and key of a changed file. The transport, the node's
+    /// own address and its directory stay as they are. If the future is dropped, the call takes
+    /// effect completely or not at all.
     ///
     /// # Errors
-    /// Fails if the node's id, `netmtu` or the presence of a quorum provider differs, or if the node has ended.
+    /// Fails if the node's id, `netmtu` or the presence of a quorum provider differs, or if the
+    /// node has ended.
     pub async fn reconfigure(&mut self, conf: Conf) -> Result<(), ConfError> {
         let Settings {
             node, transport, ..

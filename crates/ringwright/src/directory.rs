@@ -28,9 +28,11 @@ use crate::address::{Address, ParsedAddress};
 
 /// How often the nodes that don't answer are looked for. Each address is tried for twice this time.
 const PERIOD: Duration = Duration::from_secs(1);
-/// A node that is neither in this node's settings nor in the agreed list is forgotten after it has been silent for this long.
+/// A node that is neither in this node's settings nor in the agreed list is forgotten after it has
+/// been silent for this long.
 const UNLISTED_TIMEOUT: Duration = Duration::from_mins(1);
-/// How many pings from unconnected nodes may be queued. Further pings are dropped, which is harmless because they are repeated.
+/// How many pings from unconnected nodes may be queued. Further pings are dropped, which is
+/// harmless because they are repeated.
 const CONTACTS_MAX: usize = 128;
 
 /// What is known about the address of another node.
@@ -104,7 +106,8 @@ pub(crate) struct PeerDirectory {
     pub(crate) next_credentials: Option<Credentials>,
     /// The ids of the cluster and of its disks, which the links check; `None` without replication.
     pub(crate) identity: Option<knet::Identity>,
-    /// The timer settings, from which the timeouts are computed again when the number of nodes changes.
+    /// The timer settings, from which the timeouts are computed again when the number of nodes
+    /// changes.
     pub(crate) timing: TimingKeys,
     /// The nodes that votequorum counts. Only they are admitted. `None` if the voters of a
     /// replicated cluster decide on quorum.
@@ -120,7 +123,8 @@ pub(crate) struct PeerDirectory {
     due: Instant,
     /// The address of the socket, once it is bound.
     bound: Option<SocketAddr>,
-    /// This node's own name, while the node listens on all addresses of an IP version that it has only guessed.
+    /// This node's own name, while the node listens on all addresses of an IP version that it has
+    /// only guessed.
     own_name: Option<ParsedAddress>,
     /// The lookup of `own_name`, if one is in progress.
     own_lookup: JoinSet<Vec<SocketAddr>>,
@@ -266,7 +270,8 @@ impl PeerDirectory {
         knet.with_contacts(self.callers.clone())
     }
 
-    /// Points each link at its node's listed IP address, if that has the IP version of `listen`. Names are resolved later.
+    /// Points each link at its node's listed IP address, if that has the IP version of `listen`.
+    /// Names are resolved later.
     fn reset_addresses(&mut self, listen: SocketAddr) {
         for entry in self.entries.values_mut() {
             entry.stays_until = None;
@@ -295,8 +300,9 @@ impl PeerDirectory {
         Ok((knet, sockets))
     }
 
-    /// Keeps resolving the node's own name until a link works, if the node had to listen on all addresses. A pod's name appears a few
-    /// seconds after its start, and only then shows which IP version the cluster uses.
+    /// Keeps resolving the node's own name until a link works, if the node had to listen on all
+    /// addresses. A pod's name appears a few seconds after its start, and only then shows which IP
+    /// version the cluster uses.
     pub(crate) fn follow_own_name(&mut self, own: ParsedAddress) {
         let is_guess = self
             .bound
@@ -305,7 +311,8 @@ impl PeerDirectory {
         self.own_name = is_guess.then_some(own);
     }
 
-    /// Changes to the IP version of the node's own name. If the name still doesn't resolve, the peers' addresses decide.
+    /// Changes to the IP version of the node's own name. If the name still doesn't resolve, the
+    /// peers' addresses decide.
     fn on_own_name_resolved(&mut self, found: &[SocketAddr]) {
         let has_no_path = self.entries.values().all(|it| it.address.is_none());
         let of_peer = self.other_version.take().filter(|_| has_no_path);
@@ -399,7 +406,8 @@ impl PeerDirectory {
         }
     }
 
-    /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of the silent nodes again.
+    /// Notes which nodes answer, forgets unlisted nodes that have gone, and looks up the names of
+    /// the silent nodes again.
     async fn check_peers(&mut self, node: &NodeHandle) {
         let mut links = node.links().await.unwrap_or_default();
         // The addresses of the second link are fixed.
@@ -491,8 +499,8 @@ impl PeerDirectory {
         }
     }
 
-    /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the hint only redirects the link to a node
-    /// that doesn't answer, and only for a while.
+    /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the
+    /// hint only redirects the link to a node that doesn't answer, and only for a while.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
         let Some(entry) = self.entry(id).filter(|it| it.second_address != Some(from)) else {
             return;

@@ -14,7 +14,8 @@ pub enum Ended {
     /// The cluster has [removed](crate::PeerChange::remove) this node.
     #[error("this node was removed from its cluster: to add it again, move its directory away")]
     Removed,
-    /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
+    /// Another disk was started with this node's id, and the voters have permanently retired this
+    /// node's disk.
     #[error(
         "{}. Leave this machine off. If it is to take over again, stop its successor, move this directory away but keep it, and start it with an empty directory",
         Stop::Retired
@@ -44,7 +45,8 @@ pub enum Ended {
     )]
     #[cfg(feature = "replication")]
     Diverged,
-    /// Any other reason, which the text gives. For example, a state can't be loaded or saved, or its runtime is gone. All files are kept.
+    /// Any other reason, which the text gives. For example, a state can't be loaded or saved, or
+    /// its runtime is gone. All files are kept.
     #[error("{0}")]
     Failed(String),
 }

@@ -1,4 +1,5 @@
-//! Process groups (corosync's CPG): messages that all members receive in the same order. [`Node::builder`] has an example.
+//! Process groups (corosync's CPG): messages that all members receive in the same order.
+//! [`Node::builder`] has an example.
 
 use bytes::Bytes;
 #[doc(inline)]
@@ -28,7 +29,8 @@ pub enum JoinError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum GroupError {
-    /// The message has this many bytes, which is more than 1 MiB. It wasn't sent, and the session continues.
+    /// The message has this many bytes, which is more than 1 MiB. It wasn't sent, and the session
+    /// continues.
     #[error("the message has {0} bytes, and at most 1 MiB is possible")]
     TooLong(usize),
     /// The session has left the group.
@@ -64,15 +66,18 @@ pub struct Sender {
 impl Sender {
     /// Sends a message to the group, including this process.
     ///
-    /// Waits while the node's queue of messages for the token is full, so that senders run at the speed of the ring. `Ok` means
-    /// that the node has accepted the message; it is delivered, in sending order, unless the node dies first.
+    /// Waits while the node's queue of messages for the token is full, so that senders run at the
+    /// speed of the ring. `Ok` means that the node has accepted the message; it is delivered, in
+    /// sending order, unless the node dies first.
     ///
-    /// Once [`Session::recv`] returns the message, every member that stays in a ring with this node delivers it at the same position
-    /// in the order. That isn't a guarantee for all nodes: if the network is partitioned at that moment, only one side may ever receive
-    /// it. Before relying on it, wait for the next membership or for answers from a quorum.
+    /// Once [`Session::recv`] returns the message, every member that stays in a ring with this node
+    /// delivers it at the same position in the order. That isn't a guarantee for all nodes: if the
+    /// network is partitioned at that moment, only one side may ever receive it. Before relying on
+    /// it, wait for the next membership or for answers from a quorum.
     ///
-    /// Keep receiving while you send. The session's own messages count towards the limits of [`GroupError::TooSlow`], and the node accepts
-    /// more than 16 MiB of long messages before this call waits.
+    /// Keep receiving while you send. The session's own messages count towards the limits of
+    /// [`GroupError::TooSlow`], and the node accepts more than 16 MiB of long messages before this
+    /// call waits.
     ///
     /// # Errors
     /// [`GroupError::TooLong`], or the reason why the session has ended.
@@ -117,10 +122,12 @@ impl Session {
         self.sender.send(payload).await
     }
 
-    /// Receives the next event. The first event is the membership that includes this process. Cancel safe.
+    /// Receives the next event. The first event is the membership that includes this process.
+    /// Cancel safe.
     ///
     /// # Errors
-    /// Fails once the session has ended and all its events have been received. The error says why it ended.
+    /// Fails once the session has ended and all its events have been received. The error says why
+    /// it ended.
     pub async fn recv(&mut self) -> Result<Event, GroupError> {
         if let Some(event) = self.pending.take() {
             return Ok(event);
@@ -131,7 +138,8 @@ impl Session {
         Ok(first)
     }
 
-    /// Leaves the group. Events continue until [`GroupError::Left`]; the last event is the membership without this process.
+    /// Leaves the group. Events continue until [`GroupError::Left`]; the last event is the
+    /// membership without this process.
     ///
     /// # Errors
     /// [`GroupError::Ended`] if the node has ended.
@@ -141,7 +149,8 @@ impl Session {
 }
 
 impl Node {
-    /// Joins the process group with this name as a new member. If the future is dropped, the member leaves the group again.
+    /// Joins the process group with this name as a new member. If the future is dropped, the member
+    /// leaves the group again.
     ///
     /// # Errors
     /// If the name is too long, the node has too many sessions, or the node has ended.

@@ -67,12 +67,14 @@
 //! | `admin` | `Builder::admin_socket`, for `ringwright admin`; includes `replication` |
 //!
 //! # Systems
-//! The crate builds for Linux, macOS and Windows, and needs no privileges. `docs/embedding/systems.md` lists the differences.
+//! The crate builds for Linux, macOS and Windows, and needs no privileges.
+//! `docs/embedding/systems.md` lists the differences.
 //!
 //! # Testing
 //! [`Builder::socket`] starts real nodes on ports that the system chooses.
 //!
-//! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. The marks in [`simulation`] help it to aim its faults.
+//! The crate `ringwright-turmoil` runs your program unchanged on simulated hosts. The marks in
+//! [`simulation`] help it to aim its faults.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]
@@ -116,7 +118,8 @@ pub use ringwright_node::{
 pub use ringwright_totem::ring::FailureDetection;
 pub use secret::key_file;
 
-/// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing` span.
+/// Spawns a task on tokio's current runtime, like [`tokio::spawn`], within the current `tracing`
+/// span.
 ///
 /// ```
 /// # tokio::runtime::Builder::new_current_thread().build().unwrap().block_on(async {
@@ -136,7 +139,8 @@ pub fn spawn<T: Send + 'static>(
 /// What ringwright's own tests and simulations need. Any release may change it.
 #[doc(hidden)]
 pub mod unstable {
-    /// Returns the program's handle for an event loop that has just started, with any transport and store.
+    /// Returns the program's handle for an event loop that has just started, with any transport and
+    /// store.
     pub fn adopt(runtime: ringwright_runtime::NodeHandle) -> crate::Node {
         crate::Node::new(runtime)
     }

@@ -1,5 +1,6 @@
-//! [`Node`], the handle through which a program talks to a running node. Most of its methods are beside their subjects, in the modules
-//! `builder`, `events`, `group`, `health`, `peers` and `resource`.
+//! [`Node`], the handle through which a program talks to a running node. Most of its methods are
+//! beside their subjects, in the modules `builder`, `events`, `group`, `health`, `peers` and
+//! `resource`.
 
 use std::convert::Infallible;
 
@@ -9,11 +10,13 @@ use tokio::sync::mpsc;
 
 use crate::error::Ended;
 
-/// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly once all its handles have been dropped,
-/// including its sessions, replicas, leaderships, assignments and their guards. The guards of resources don't keep it running.
+/// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly
+/// once all its handles have been dropped, including its sessions, replicas, leaderships,
+/// assignments and their guards. The guards of resources don't keep it running.
 ///
-/// Each async method is cancel safe: dropping its future never leaves the node in a state that a completed call couldn't have produced. A
-/// method that only reads has no effect at all. The other methods document what a dropped future leaves behind.
+/// Each async method is cancel safe: dropping its future never leaves the node in a state that a
+/// completed call couldn't have produced. A method that only reads has no effect at all. The other
+/// methods document what a dropped future leaves behind.
 ///
 /// [`Node::builder`] has an example.
 #[derive(Clone)]
@@ -69,12 +72,13 @@ impl Node {
         self.runtime.news().members.clone()
     }
 
-    /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent first, and the other nodes form their next
-    /// ring at once.
+    /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent
+    /// first, and the other nodes form their next ring at once.
     ///
-    /// This node's leaderships and shards end at once, and other nodes take over without waiting for a lease. So stop the work that depends
-    /// on them first. This node's resources are stopped in order, and the call waits up to 10 s for them to start elsewhere.
-    /// One node of a pair [hands quorum over](crate::Quorum#two-nodes).
+    /// This node's leaderships and shards end at once, and other nodes take over without waiting
+    /// for a lease. So stop the work that depends on them first. This node's resources are stopped
+    /// in order, and the call waits up to 10 s for them to start elsewhere. One node of a pair
+    /// [hands quorum over](crate::Quorum#two-nodes).
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn shutdown(&self) -> Ended {

@@ -13,7 +13,8 @@ use zeroize::Zeroizing;
 /// The length of a newly generated secret, in bytes.
 const LEN_NEW: usize = 32;
 
-/// Returns the credentials for a cluster without a secret. They protect nothing, and only keep clusters with different names apart.
+/// Returns the credentials for a cluster without a secret. They protect nothing, and only keep
+/// clusters with different names apart.
 pub(crate) fn public_credentials(name: &str) -> Credentials {
     Credentials {
         suite: Suite::new(Cipher::None, Hash::Sha256).expect("a hash needs no cipher"),
@@ -23,8 +24,9 @@ pub(crate) fn public_credentials(name: &str) -> Credentials {
 
 /// Returns the secret in a file, for [`Builder::key`](crate::Builder::key).
 ///
-/// If the file doesn't exist, it is created with 32 random bytes, readable only by this user; on Windows, it gets the permissions of its
-/// directory. Copy it to the other machines before their first start.
+/// If the file doesn't exist, it is created with 32 random bytes, readable only by this user; on
+/// Windows, it gets the permissions of its directory. Copy it to the other machines before their
+/// first start.
 ///
 /// Under `ringwright-turmoil`, the file is on the simulated disk, and all hosts without the file
 /// get the same secret.
@@ -46,8 +48,8 @@ pub fn key_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     read.map_err(|error| with_path(path, &error))
 }
 
-/// Creates a file with a random secret. Several processes may do this at once: all of them get the secret of the first process, and none
-/// sees a partly written file.
+/// Creates a file with a random secret. Several processes may do this at once: all of them get the
+/// secret of the first process, and none sees a partly written file.
 fn create(path: &Path) -> io::Result<()> {
     let mut secret = Zeroizing::new([0; LEN_NEW]);
     platform::fill_random(&mut *secret)?;

@@ -1,10 +1,12 @@
-//! Marks in your program that guide a search of `ringwright-turmoil`. Outside a search they do nothing, so they can stay in production.
+//! Marks in your program that guide a search of `ringwright-turmoil`. Outside a search they do
+//! nothing, so they can stay in production.
 //!
 //! The ideas are `BUGGIFY` and the code probes of `FoundationDB`.
 
 use ringwright_runtime::observer::{self, Event};
 
-/// Marks a point at which a fault would be interesting. A search begins some of its faults on this host while the task waits here.
+/// Marks a point at which a fault would be interesting. A search begins some of its faults on this
+/// host while the task waits here.
 ///
 /// A replica's reads and commands, and a guard's `is_valid`, mark such points by themselves.
 ///
@@ -28,7 +30,8 @@ pub async fn fault_point(name: &'static str) {
 
 /// Notes that a condition was reached, on a host, in a client or in the test itself.
 ///
-/// A search counts the seeds that reach each name, and `Search::must_reach` fails if there is no such seed.
+/// A search counts the seeds that reach each name, and `Search::must_reach` fails if there is no
+/// such seed.
 pub fn reached(name: &'static str) {
     observer::tell(Event::Reached(name));
 }

@@ -25,7 +25,8 @@ type Present = BTreeMap<IpAddr, watch::Sender<bool>>;
 
 /// Starts node `me` of three with two links.
 fn start(test: u8, me: u8) -> (NodeHandle, Present) {
-    // The token timeout is four times what the links' timers are made for, so a busy machine changes links in time too.
+    // The token timeout is four times what the links' timers are made for, so a busy machine
+    // changes links in time too.
     let keys = TimingKeys {
         token: Some(4000),
         token_coefficient: Some(0),

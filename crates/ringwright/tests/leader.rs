@@ -74,7 +74,8 @@ async fn another_node_takes_over_the_leadership() {
     let test = async {
         (0..3).for_each(|index| cluster.start(index));
         let first = cluster.leader().await;
-        // The leader hands over before it exits, so the next leader's line may come before the old leader's last line.
+        // The leader hands over before it exits, so the next leader's line may come before the old
+        // leader's last line.
         cluster.running[first].as_mut().unwrap().1.take();
         let mut lines = [
             cluster.next().await,

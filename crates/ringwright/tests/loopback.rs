@@ -36,7 +36,8 @@ async fn with_time_limit(test: impl Future<Output = ()>) {
         .expect("the test finishes in time");
 }
 
-/// Waits until these three form one ring, lets each send 200 messages at once, and compares what they receive.
+/// Waits until these three form one ring, lets each send 200 messages at once, and compares what
+/// they receive.
 async fn see_the_same(nodes: &[NodeHandle; 3]) {
     let mut sessions = Vec::new();
     for node in nodes {
@@ -266,7 +267,8 @@ async fn a_session_that_does_not_read_is_removed() {
     .await;
 }
 
-/// A node accepts thousands of short messages while it waits for the token, and may deliver them all before their sender's thread runs again.
+/// A node accepts thousands of short messages while it waits for the token, and may deliver them
+/// all before their sender's thread runs again.
 #[tokio::test]
 async fn a_session_has_room_for_all_short_messages_that_wait_for_the_token() {
     with_time_limit(async {
@@ -286,8 +288,9 @@ async fn a_session_has_room_for_all_short_messages_that_wait_for_the_token() {
     .await;
 }
 
-/// tokio gives each task a budget of operations per poll. A task that sends without a pause spends all of it on sending. It must still be
-/// able to receive, or its events pile up until it is removed from the group.
+/// tokio gives each task a budget of operations per poll. A task that sends without a pause spends
+/// all of it on sending. It must still be able to receive, or its events pile up until it is
+/// removed from the group.
 #[tokio::test]
 async fn a_task_without_budget_still_receives() {
     with_time_limit(async {
@@ -306,7 +309,8 @@ async fn a_task_without_budget_still_receives() {
     .await;
 }
 
-/// Number of 1 MiB messages accepted while no token arrives: 3 in the node's queue, 32 in the driver's.
+/// Number of 1 MiB messages accepted while no token arrives: 3 in the node's queue, 32 in the
+/// driver's.
 const ACCEPTED: usize = 3 + 32;
 
 #[tokio::test]
@@ -640,7 +644,8 @@ async fn a_flooded_node_can_leave() {
     assert!(matches!(node.shutdown().await, Ended::Left));
 }
 
-/// tokio only polls the sockets while the loop yields. A node that sent a snapshot without yielding missed the grants of its lease.
+/// tokio only polls the sockets while the loop yields. A node that sent a snapshot without yielding
+/// missed the grants of its lease.
 #[tokio::test]
 async fn a_busy_loop_yields_after_each_long_turn() {
     let config = LoopbackCluster::of_test(15).config(1);
@@ -671,7 +676,8 @@ async fn the_feed_has_one_order() {
     with_time_limit(async {
         let cluster = LoopbackCluster::of_test(16);
         let node = cluster.start(1);
-        // The first ring may form before anybody can read the feed, so the readers watch the second ring form.
+        // The first ring may form before anybody can read the feed, so the readers watch the second
+        // ring form.
         node.until(in_ring_of(&[1])).await.unwrap();
         let mut readers = [node.feed(), node.feed()];
         let _other = cluster.start(2);

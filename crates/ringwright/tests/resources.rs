@@ -266,7 +266,8 @@ async fn a_full_disk_only_delays_the_acknowledgement() {
         let disk = Disk::default();
         let one = start_on(&cluster, agent(1), disk.clone());
         let two = start(&cluster, agent(2));
-        // On a busy machine the ring may break, which loses the change. A new ring needs room on the disk.
+        // On a busy machine the ring may break, which loses the change. A new ring needs room on
+        // the disk.
         loop {
             agree(&two, 2).await;
             disk.fill();

@@ -4,7 +4,8 @@ use std::net::UdpSocket;
 
 use ringwright::{BuildError, Builder, Node, NodeId};
 
-/// Returns the builder of a single node on a port that the system has chosen, and a second handle to its socket.
+/// Returns the builder of a single node on a port that the system has chosen, and a second handle
+/// to its socket.
 fn on_any_port() -> (Builder, UdpSocket) {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let builder = Node::builder(1)

@@ -42,7 +42,8 @@ async fn each_node_receives_datagrams_in_order() {
     for me in 1..=3 {
         sockets.push(cluster.udp(me).bind().await.unwrap());
     }
-    // Runs of equal lengths, shorter datagrams that end a run, longer ones that begin the next, and one at the limit.
+    // Runs of equal lengths, shorter datagrams that end a run, longer ones that begin the next, and
+    // one at the limit.
     let mut lens = vec![1400; 100];
     lens.extend([900, 900, 10, 1400, 0, 65_507, 3]);
     let mut datagrams = messages(&lens);

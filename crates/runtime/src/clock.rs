@@ -1,4 +1,5 @@
-//! Converts between tokio's clock and the node's time, which is the time that the sans-IO core is given with each input.
+//! Converts between tokio's clock and the node's time, which is the time that the sans-IO core is
+//! given with each input.
 
 use std::time::Duration;
 
@@ -9,8 +10,9 @@ use crate::{host, platform};
 
 const MILLION: i128 = 1_000_000;
 
-/// The node's clock. It counts from the start of the event loop, and follows tokio's clock, which tests and simulations may move. Unlike
-/// tokio's clock, it also counts the time in which a real machine is suspended.
+/// The node's clock. It counts from the start of the event loop, and follows tokio's clock, which
+/// tests and simulations may move. Unlike tokio's clock, it also counts the time in which a real
+/// machine is suspended.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     /// The instant at which the node's time is zero.
@@ -66,8 +68,9 @@ impl Clock {
         self.after(at.since(Instant::ZERO))
     }
 
-    /// Returns the instant of tokio's clock at which this clock shows that `time` has elapsed since its start. A later suspension
-    /// makes that instant too late, so a lease must be compared with [`Clock::elapsed`] instead.
+    /// Returns the instant of tokio's clock at which this clock shows that `time` has elapsed since
+    /// its start. A later suspension makes that instant too late, so a lease must be compared with
+    /// [`Clock::elapsed`] instead.
     pub fn after(self, time: Duration) -> time::Instant {
         let origin = self.shifted_origin();
         match self.drift_ppm {

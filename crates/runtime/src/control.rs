@@ -1,4 +1,5 @@
-//! The server's end of a control socket, for the daemon and for a program's [admin] socket. Requests and answers are lines of JSON.
+//! The server's end of a control socket, for the daemon and for a program's [admin] socket.
+//! Requests and answers are lines of JSON.
 
 pub mod admin;
 
@@ -16,7 +17,8 @@ pub use crate::platform::local_socket::{Listener, Stream, accept_trusted, is_tru
 pub enum Answer<T> {
     /// The request has succeeded, with this result.
     Ok(T),
-    /// The request has failed, with this message. For a call that corosync also has, the message is only the name of corosync's error code.
+    /// The request has failed, with this message. For a call that corosync also has, the message is
+    /// only the name of corosync's error code.
     Error(String),
 }
 
@@ -41,8 +43,8 @@ impl Client {
         self.stream.write_all(&line).await
     }
 
-    /// Reads the next line of at most `max` bytes, and parses it as JSON. Returns `None` if the client has shut down its side. Not cancel
-    /// safe.
+    /// Reads the next line of at most `max` bytes, and parses it as JSON. Returns `None` if the
+    /// client has shut down its side. Not cancel safe.
     pub async fn line<T: serde::de::DeserializeOwned>(
         &mut self,
         max: u64,

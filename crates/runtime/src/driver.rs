@@ -1,7 +1,8 @@
 //! The event loop that runs a sans-IO node on tokio.
 //!
-//! The [`Driver`] waits for datagrams, timers and requests from the program's handles, feeds them to the node as inputs, and carries out
-//! the node's outputs. The submodules hold the parts of that loop.
+//! The [`Driver`] waits for datagrams, timers and requests from the program's handles, feeds them
+//! to the node as inputs, and carries out the node's outputs. The submodules hold the parts of that
+//! loop.
 
 mod coordinating;
 mod links;
@@ -49,8 +50,9 @@ const BIND_PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration:
 /// Maximum number of consecutive batches of datagrams before requests and other tasks get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
-/// The loop yields to the runtime after this much work. tokio only learns that a socket has datagrams while the task isn't running. So a
-/// loop that always finds a deadline due, as between the bursts of a snapshot, would receive nothing, and would lose its leases.
+/// The loop yields to the runtime after this much work. tokio only learns that a socket has
+/// datagrams while the task isn't running. So a loop that always finds a deadline due, as between
+/// the bursts of a snapshot, would receive nothing, and would lose its leases.
 const WORK_TIME_MAX: Duration = Duration::from_millis(1);
 
 /// The event loop around a node. See [`Launch`].
@@ -81,8 +83,9 @@ pub(crate) struct Driver<T: Transport> {
     batch: Batch,
     /// Number of batches received since other work got a turn.
     consecutive_batches: u32,
-    /// Number of deliveries since the loop last let the sessions read. It is counted across turns, because the loop doesn't pause between
-    /// two turns if a datagram or a request is already waiting.
+    /// Number of deliveries since the loop last let the sessions read. It is counted across turns,
+    /// because the loop doesn't pause between two turns if a datagram or a request is already
+    /// waiting.
     unyielded_deliveries: usize,
     /// Frames of udp or udpu to send together.
     outgoing: Vec<(Target, Bytes)>,
@@ -98,7 +101,8 @@ pub(crate) struct Driver<T: Transport> {
     unsent_logged: Option<time::Instant>,
     /// Number of consecutive batches that couldn't all be sent.
     failed_sends: u32,
-    /// The store. It is shared with the futures that save the ring's state and the resource configuration while the loop runs.
+    /// The store. It is shared with the futures that save the ring's state and the resource
+    /// configuration while the loop runs.
     store: Arc<SharedStore>,
     /// Saves the ring's state in the background.
     saver: StableSaver,
@@ -112,8 +116,8 @@ pub(crate) struct Driver<T: Transport> {
     has_handles: bool,
     /// True once the node must leave: no more requests are accepted.
     leaving: bool,
-    /// Requests that the node refused because its send queue was full, oldest first. No other requests are accepted until these are
-    /// handled.
+    /// Requests that the node refused because its send queue was full, oldest first. No other
+    /// requests are accepted until these are handled.
     blocked_requests: VecDeque<SessionRequest>,
     /// Reused buffer for pending requests.
     taken: Vec<SessionRequest>,
@@ -153,7 +157,8 @@ enum Wakeup {
     PeersStored,
     /// The program has dropped a group session.
     Dropped(Option<SessionDropped>),
-    /// The node's address has appeared or disappeared. The value is false if the address is no longer monitored.
+    /// The node's address has appeared or disappeared. The value is false if the address is no
+    /// longer monitored.
     Address(bool),
     /// A deadline has passed, or other work is waiting.
     Time,
@@ -198,8 +203,8 @@ impl<T: Transport> Driver<T> {
             self.bind_if_due().await?;
             self.handle_batch().await?;
             self.handle_link_hints().await?;
-            // Requests are taken before the timeout is handled: a node with the sender lease sends at its timeout, so these messages can
-            // then share packets.
+            // Requests are taken before the timeout is handled: a node with the sender lease sends
+            // at its timeout, so these messages can then share packets.
             self.take_requests();
             if let Some(coordination) = &mut self.coordination {
                 coordination.take_requests();
@@ -225,7 +230,8 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Waits for the next event. Datagrams come first, but after many batches in a row, other work gets a turn.
+    /// Waits for the next event. Datagrams come first, but after many batches in a row, other work
+    /// gets a turn.
     async fn wait(&mut self) -> Wakeup {
         let deadline = self.deadline();
         let has_node = self.node.is_some();
@@ -271,7 +277,8 @@ impl<T: Transport> Driver<T> {
 
     fn on_wakeup(&mut self, wakeup: Wakeup) -> Result<(), Ended> {
         match wakeup {
-            // The socket works. If it fails later, it is bound again at once, before the peers notice.
+            // The socket works. If it fails later, it is bound again at once, before the peers
+            // notice.
             Wakeup::Received(Ok(())) => {
                 self.bind_pause = Duration::ZERO;
                 self.read_links();
@@ -310,7 +317,8 @@ impl<T: Transport> Driver<T> {
     /// Binds a new socket or closes the socket, as the node's address has appeared or disappeared.
     fn on_address(&mut self, usable: bool) {
         if usable {
-            // Rebind even if the address was gone so briefly that we only see its return: the old socket may receive nothing.
+            // Rebind even if the address was gone so briefly that we only see its return: the old
+            // socket may receive nothing.
             self.record_host_event(|| HostEvent::AddressBack);
             self.close();
             self.bind_pause = Duration::ZERO;
@@ -431,7 +439,8 @@ impl<T: Transport> Driver<T> {
             node.handle_input(now, ringwright_node::Input::Timeout)
                 .expect("the clock doesn't go back");
         } else if node.stack().poll_timeout().is_some_and(|at| at <= now) {
-            // The ring's timers can't wait for a backlog, because they also send this node's messages.
+            // The ring's timers can't wait for a backlog, because they also send this node's
+            // messages.
             self.input(Input::Timeout);
         }
         self.handle_outputs().await
@@ -480,8 +489,8 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Lets the journal begin its next part. That is only possible between two turns of the loop, when all of the node's outputs have been
-    /// handled.
+    /// Lets the journal begin its next part. That is only possible between two turns of the loop,
+    /// when all of the node's outputs have been handled.
     fn settle_journal(&mut self) {
         self.record_requests();
         if self.journal.is_none() {
@@ -538,7 +547,8 @@ async fn resource_input(
     }
 }
 
-/// Waits until there is work for replicas, leaders or shards, or for ever if the node has none of them.
+/// Waits until there is work for replicas, leaders or shards, or for ever if the node has none of
+/// them.
 async fn coordination_work(coordination: &mut Option<Box<dyn CoordinationRunner>>) {
     match coordination {
         Some(coordination) => poll_fn(|cx| coordination.poll_work(cx)).await,

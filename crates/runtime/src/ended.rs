@@ -1,5 +1,5 @@
-//! The reasons why a node's event loop ends. [`NodeHandle::ended`](crate::NodeHandle::ended) returns one of them, and so do the errors of
-//! calls on a node that has ended.
+//! The reasons why a node's event loop ends. [`NodeHandle::ended`](crate::NodeHandle::ended)
+//! returns one of them, and so do the errors of calls on a node that has ended.
 
 use std::io;
 use std::sync::Arc;
@@ -27,7 +27,8 @@ pub enum Ended {
         /// The node where the operator requested it.
         by: NodeId,
     },
-    /// Another disk was started with this node's id, and the voters have permanently retired this node's disk.
+    /// Another disk was started with this node's id, and the voters have permanently retired this
+    /// node's disk.
     #[error("the node left: another disk has replaced its disk, which is retired")]
     Retired,
     /// The cluster was forced to go on without this node's disk.
@@ -36,7 +37,8 @@ pub enum Ended {
     /// The members have removed this node from their list of nodes.
     #[error("the node left: the cluster has removed it")]
     Removed,
-    /// The node had to leave while the ring's state could not be stored: its peers were not notified.
+    /// The node had to leave while the ring's state could not be stored: its peers were not
+    /// notified.
     #[error("the node stopped: cannot store the ring's state: {0}")]
     Store(#[source] Arc<io::Error>),
     /// The node can't start with its configuration.

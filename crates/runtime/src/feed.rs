@@ -32,11 +32,13 @@ pub enum NodeEvent {
 pub(crate) struct Feed {
     /// The channel with all events.
     whole: broadcast::Sender<NodeEvent>,
-    /// The channel with all events except those of process groups, whose many messages would make a slow reader miss the rare other events.
+    /// The channel with all events except those of process groups, whose many messages would make a
+    /// slow reader miss the rare other events.
     events: broadcast::Sender<NodeEvent>,
 }
 
-/// Creates readers. It holds weak senders, so that the feed closes when the event loop ends, however many handles exist.
+/// Creates readers. It holds weak senders, so that the feed closes when the event loop ends,
+/// however many handles exist.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
     /// See [`Source::all_events`].
@@ -63,8 +65,8 @@ impl<T> Reader<T> {
     /// Returns the next event of this reader's kind. Cancel safe.
     ///
     /// # Errors
-    /// `Lagged` with a number if the reader was more than 4096 events behind and missed the oldest; `Closed` once the node has
-    /// ended.
+    /// `Lagged` with a number if the reader was more than 4096 events behind and missed the oldest;
+    /// `Closed` once the node has ended.
     pub async fn recv(&mut self) -> Result<T, RecvError> {
         loop {
             if let Some(picked) = (self.pick)(self.feed.recv().await?) {
@@ -93,8 +95,8 @@ impl<T> Reader<T> {
 }
 
 impl<T> Reader<T> {
-    /// Waits for an event and appends it to `events`, followed by any others that are available, until `events` has `max` entries. Cancel
-    /// safe.
+    /// Waits for an event and appends it to `events`, followed by any others that are available,
+    /// until `events` has `max` entries. Cancel safe.
     ///
     /// # Errors
     ///
@@ -147,7 +149,8 @@ impl Source {
         read(&self.whole, Some)
     }
 
-    /// Returns a reader of the events that `pick` selects. It never sees the events of process groups.
+    /// Returns a reader of the events that `pick` selects. It never sees the events of process
+    /// groups.
     pub(crate) fn selected_events<T>(&self, pick: fn(NodeEvent) -> Option<T>) -> Reader<T> {
         read(&self.events, pick)
     }

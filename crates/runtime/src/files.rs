@@ -1,5 +1,6 @@
-//! File operations for a node's stored state. Each goes to [private files](crate::private_files) on a real machine, and to the simulated
-//! disk in a simulation, so the code above is the same in both.
+//! File operations for a node's stored state. Each goes to [private files](crate::private_files) on
+//! a real machine, and to the simulated disk in a simulation, so the code above is the same in
+//! both.
 
 use std::fs;
 use std::io;
@@ -237,7 +238,8 @@ pub fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
     keep().map_err(|error| with_path(copy, &error))
 }
 
-/// Returns a name for keeping a file that no earlier file has: for `a.xml` and the reason `damaged`, that is `a.damaged-1.xml`.
+/// Returns a name for keeping a file that no earlier file has: for `a.xml` and the reason
+/// `damaged`, that is `a.damaged-1.xml`.
 pub fn unused_name(path: &Path, reason: &str) -> PathBuf {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     let extension = path.extension().map(|end| end.to_string_lossy());
@@ -254,8 +256,8 @@ pub fn set_aside(path: &Path) -> io::Result<PathBuf> {
     Ok(aside)
 }
 
-/// Keeps a file under a second, [unused name](unused_name), before the caller replaces the file. The new name is durable with the next
-/// [`publish`] in that directory.
+/// Keeps a file under a second, [unused name](unused_name), before the caller replaces the file.
+/// The new name is durable with the next [`publish`] in that directory.
 pub fn rescue(path: &Path, reason: &str) -> io::Result<PathBuf> {
     let aside = unused_name(path, reason);
     // A link needs no space, but some file systems have none.

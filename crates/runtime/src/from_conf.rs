@@ -69,11 +69,13 @@ pub async fn resolve(config: &mut Config) -> Result<(), InvalidConfig> {
     Ok(())
 }
 
-/// Returns the settings for node `me`. Names in the configuration must have been [resolved](resolve). With knet, this reads the key file.
+/// Returns the settings for node `me`. Names in the configuration must have been
+/// [resolved](resolve). With knet, this reads the key file.
 ///
 /// # Errors
 ///
-/// Fails if the configuration has an [unsupported] setting, doesn't list `me`, or names a key that can't be read.
+/// Fails if the configuration has an [unsupported] setting, doesn't list `me`, or names a key that
+/// can't be read.
 pub fn settings(config: &Config, me: NodeId) -> Result<Settings, ConfError> {
     if let Some(error) = unsupported(config).into_iter().next() {
         return Err(error);

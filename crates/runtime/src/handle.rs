@@ -1,5 +1,5 @@
-//! [`NodeHandle`], through which the daemon and the crate `ringwright` talk to a running node. Each method sends a request to the node's
-//! event loop and waits for the answer.
+//! [`NodeHandle`], through which the daemon and the crate `ringwright` talk to a running node. Each
+//! method sends a request to the node's event loop and waits for the answer.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,11 +47,12 @@ pub enum RequestError {
     Ended(Ended),
 }
 
-/// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly once all its handles have been dropped,
-/// including its sessions.
+/// A handle to a running node. Clones refer to the same node. The node leaves the cluster cleanly
+/// once all its handles have been dropped, including its sessions.
 ///
-/// Each async method is cancel safe: dropping its future never leaves the node in a state that a completed call couldn't have produced. A
-/// method that only reads has no effect at all. The other methods document what a dropped future leaves behind.
+/// Each async method is cancel safe: dropping its future never leaves the node in a state that a
+/// completed call couldn't have produced. A method that only reads has no effect at all. The other
+/// methods document what a dropped future leaves behind.
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
     /// This node's id.
@@ -118,7 +119,8 @@ impl NodeHandle {
         self.me
     }
 
-    /// Returns the current time on the node's clock, which is the clock of all instants in its events.
+    /// Returns the current time on the node's clock, which is the clock of all instants in its
+    /// events.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.clock.now()
@@ -127,18 +129,22 @@ impl NodeHandle {
     /// Returns the members of the current ring, ascending.
     ///
     /// # Errors
-    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
+    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the
+    /// node has ended.
     pub async fn members(&self) -> Result<Vec<NodeId>, RequestError> {
         self.query(|node| node.engine().ring().members().to_vec())
             .await
     }
 
-    /// Joins a process group as a new process. Its pid is this program's process id, incremented for each session.
+    /// Joins a process group as a new process. Its pid is this program's process id, incremented
+    /// for each session.
     ///
-    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
+    /// Waits until the node has started. If the future is dropped, the process leaves the group
+    /// again.
     ///
     /// # Errors
-    /// If the name is longer than 128 bytes, the process is in the group already, or the node has ended.
+    /// If the name is longer than 128 bytes, the process is in the group already, or the node has
+    /// ended.
     pub async fn join_group(
         &self,
         group: impl TryInto<GroupName>,
@@ -153,10 +159,12 @@ impl NodeHandle {
 
     /// Joins a process group as process `pid` of this node, which must not be in it.
     ///
-    /// Waits until the node has started. If the future is dropped, the process leaves the group again.
+    /// Waits until the node has started. If the future is dropped, the process leaves the group
+    /// again.
     ///
     /// # Errors
-    /// If the name is longer than 128 bytes, the process is in the group already, or the node has ended.
+    /// If the name is longer than 128 bytes, the process is in the group already, or the node has
+    /// ended.
     pub async fn join_as(
         &self,
         pid: u32,
@@ -184,7 +192,8 @@ impl NodeHandle {
         }
     }
 
-    /// Returns all events from now on, in one order: of the ring, its quorum, resources, and all process groups.
+    /// Returns all events from now on, in one order: of the ring, its quorum, resources, and all
+    /// process groups.
     ///
     /// Group messages only pass through the feed while it has readers.
     #[must_use]
@@ -192,7 +201,8 @@ impl NodeHandle {
         self.feed.all_events()
     }
 
-    /// Returns the events of the ring, its quorum and its services from now on: a part of [`NodeHandle::feed`].
+    /// Returns the events of the ring, its quorum and its services from now on: a part of
+    /// [`NodeHandle::feed`].
     #[must_use]
     pub fn events(&self) -> Reader<Event> {
         let pick = |event| match event {
@@ -202,11 +212,13 @@ impl NodeHandle {
         self.feed.selected_events(pick)
     }
 
-    /// Runs a closure on the sans-IO node, between two of its inputs, and returns the closure's result.
+    /// Runs a closure on the sans-IO node, between two of its inputs, and returns the closure's
+    /// result.
     ///
     /// # Errors
     ///
-    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
+    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the
+    /// node has ended.
     pub async fn query<T: Send + 'static>(
         &self,
         ask: impl FnOnce(&Stack) -> T + Send + 'static,
@@ -274,9 +286,10 @@ impl NodeHandle {
         self.call(Input::Quorum(call)).await
     }
 
-    /// Asks all members of the ring to reload corosync.conf, as `corosync-cfgtool -R` does. Returns when the node has accepted
-    /// the request. [`Event::Reload`] then reports that it has reached the members; a program that is configured by a file
-    /// responds with [`NodeHandle::reconfigure`].
+    /// Asks all members of the ring to reload corosync.conf, as `corosync-cfgtool -R` does. Returns
+    /// when the node has accepted the request. [`Event::Reload`] then reports that it has reached
+    /// the members; a program that is configured by a file responds with
+    /// [`NodeHandle::reconfigure`].
     ///
     /// If the future is dropped, the call takes effect completely or not at all.
     ///
@@ -286,21 +299,23 @@ impl NodeHandle {
         self.call(Input::Reload).await
     }
 
-    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences the nodes that leave the membership. The whole ring then
-    /// uses corosync's timeouts (`token` + `consensus`) instead of fast failure detection, so that a short pause gets no node fenced.
-    /// Default: `false`.
+    /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences the nodes that leave
+    /// the membership. The whole ring then uses corosync's timeouts (`token` + `consensus`) instead
+    /// of fast failure detection, so that a short pause gets no node fenced. Default: `false`.
     ///
-    /// The other members learn of the change before any message that this node sends afterwards. If the future is dropped, the call takes
-    /// effect completely or not at all.
+    /// The other members learn of the change before any message that this node sends afterwards. If
+    /// the future is dropped, the call takes effect completely or not at all.
     ///
     /// # Errors
     ///
-    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
+    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the
+    /// node has ended.
     pub async fn set_conservative_timeouts(&self, is_needed: bool) -> Result<(), RequestError> {
         self.call(Input::ConservativeTimeouts(is_needed)).await
     }
 
-    /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to its log.
+    /// Makes a member of the ring exit at once, as `corosync-cfgtool -k` does. The reason goes to
+    /// its log.
     ///
     /// If the future is dropped, the call takes effect completely or not at all.
     ///
@@ -310,16 +325,16 @@ impl NodeHandle {
         self.call(Input::Kill { node, reason }).await
     }
 
-    /// Applies a new configuration to the running node: nodes, timers, the version and votes, and with `knet` also
-    /// the links and the key. The socket stays open. Settings that are
-    /// fixed at startup must not change; see [`Input::Reconfigure`].
+    /// Applies a new configuration to the running node: nodes, timers, the version and votes, and
+    /// with `knet` also the links and the key. The socket stays open. Settings that are fixed at
+    /// startup must not change; see [`Input::Reconfigure`].
     ///
     /// If the future is dropped, the call takes effect completely or not at all.
     ///
     /// # Errors
     ///
-    /// [`RequestError::Rejected`] if a fixed setting differs, and [`RequestError::NoAddress`] if a new node has no address.
-    /// Nothing changes then.
+    /// [`RequestError::Rejected`] if a fixed setting differs, and [`RequestError::NoAddress`] if a
+    /// new node has no address. Nothing changes then.
     pub async fn reconfigure(
         &self,
         config: Config,
@@ -351,8 +366,8 @@ impl NodeHandle {
         self.request(Control::Counters(reply), answer).await
     }
 
-    /// Returns the state of every link to every other node, ordered by node and link. The list is empty without knet, and while none of the
-    /// node's addresses is on this machine.
+    /// Returns the state of every link to every other node, ordered by node and link. The list is
+    /// empty without knet, and while none of the node's addresses is on this machine.
     ///
     /// # Errors
     ///
@@ -378,7 +393,8 @@ impl NodeHandle {
     /// If the future is dropped, the resources are either all stopped, or stay as they were.
     ///
     /// # Errors
-    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the node has ended.
+    /// [`RequestError::NotStarted`] before the node has started; [`RequestError::Ended`] if the
+    /// node has ended.
     #[cfg(feature = "resources")]
     pub async fn stop_resources(&self) -> Result<(), RequestError> {
         self.call(Request::StopResources).await?;
@@ -389,11 +405,11 @@ impl NodeHandle {
         .await
     }
 
-    /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent first, and the other nodes form their next
-    /// ring at once.
+    /// Leaves the cluster cleanly, and waits until the node has ended. Pending messages are sent
+    /// first, and the other nodes form their next ring at once.
     ///
-    /// This node's leaderships and shards end at once, and other nodes take over without waiting for a lease. So stop the work that depends
-    /// on them first.
+    /// This node's leaderships and shards end at once, and other nodes take over without waiting
+    /// for a lease. So stop the work that depends on them first.
     ///
     /// If the future is dropped, the node either leaves completely or stays as it was.
     pub async fn shutdown(&self) -> Ended {

@@ -1,7 +1,9 @@
-//! The interface through which a simulation replaces the machine: its network, disk, clock, randomness and processor.
+//! The interface through which a simulation replaces the machine: its network, disk, clock,
+//! randomness and processor.
 //!
-//! All other code in this crate and in `ringwright` is the same in production and in a simulation. A simulation gives each machine a tokio
-//! runtime of its own, as turmoil does, and calls [`install`] on that runtime. `ringwright-turmoil` does this.
+//! All other code in this crate and in `ringwright` is the same in production and in a simulation.
+//! A simulation gives each machine a tokio runtime of its own, as turmoil does, and calls
+//! [`install`] on that runtime. `ringwright-turmoil` does this.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -27,8 +29,8 @@ pub const QUOTED_LEN: usize = 16;
 
 /// A simulated machine.
 pub trait SimulatedMachine: Any + Debug + Send + Sync {
-    /// Opens a UDP socket, or a socket for pings if the port is 0. Unless `may_fragment` is true, a datagram that exceeds the MTU causes a
-    /// [`Report::TooLong`].
+    /// Opens a UDP socket, or a socket for pings if the port is 0. Unless `may_fragment` is true, a
+    /// datagram that exceeds the MTU causes a [`Report::TooLong`].
     ///
     /// # Errors
     ///
@@ -60,7 +62,8 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Returns `Pending` while the process is paused, and wakes the task when it resumes.
     fn poll_running(&self, cx: &mut Context<'_>) -> Poll<()>;
 
-    /// Counts a task from [`spawn`] until the result is dropped. A pause is much cheaper if the process has no other tasks.
+    /// Counts a task from [`spawn`] until the result is dropped. A pause is much cheaper if the
+    /// process has no other tasks.
     fn count_task(&self) -> Arc<()>;
 
     /// Called for each task from [`spawn`].
@@ -69,7 +72,8 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
     /// Returns true if the tasks from [`spawn`] must not run their destructors.
     fn leaks_tasks(&self) -> bool;
 
-    /// Called when a task has panicked. tokio would only print the panic, but a simulation has to fail.
+    /// Called when a task has panicked. tokio would only print the panic, but a simulation has to
+    /// fail.
     fn on_panic(&self);
 
     /// Returns the place for the node of an event loop that starts now, if the simulation wants to
@@ -99,12 +103,14 @@ pub trait Endpoint: Debug + Send + Sync {
 /// An error report about a sent datagram, like those in a socket's error queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Report {
-    /// The port at this address is closed. The array has the first bytes of the datagram, padded with zeros if the report quotes fewer.
+    /// The port at this address is closed. The array has the first bytes of the datagram, padded
+    /// with zeros if the report quotes fewer.
     Refused(SocketAddr, [u8; QUOTED_LEN]),
-    /// This host did not send the datagram, because it exceeds the MTU of the interface towards this address. The number is that MTU in
-    /// bytes.
+    /// This host did not send the datagram, because it exceeds the MTU of the interface towards
+    /// this address. The number is that MTU in bytes.
     TooLong(IpAddr, u32),
-    /// Any other error from the network. It is ignored, because anybody can forge it and a real fault also shows as silence.
+    /// Any other error from the network. It is ignored, because anybody can forge it and a real
+    /// fault also shows as silence.
     Other,
 }
 
@@ -119,7 +125,8 @@ pub struct FileMetadata {
     pub modified: Option<Duration>,
 }
 
-/// A simulated disk. Calls take effect at once for this process. The time that they would take is spent in [`Disk::finish`].
+/// A simulated disk. Calls take effect at once for this process. The time that they would take is
+/// spent in [`Disk::finish`].
 pub trait Disk: Debug + Send + Sync {
     /// Returns a file's content; `None` if it doesn't exist.
     fn read(&self, path: &Path) -> Option<Vec<u8>>;
@@ -207,7 +214,8 @@ thread_local! {
 #[must_use]
 pub struct Installed(Id);
 
-/// Runs all nodes of tokio's current runtime on a simulated machine. The runtime must have only this thread.
+/// Runs all nodes of tokio's current runtime on a simulated machine. The runtime must have only
+/// this thread.
 ///
 /// # Panics
 /// Panics outside a tokio runtime.
@@ -232,7 +240,8 @@ pub fn simulated() -> Option<Arc<dyn SimulatedMachine>> {
     })
 }
 
-/// Returns a number that differs between calls, processes and machines. It isn't suitable as a secret.
+/// Returns a number that differs between calls, processes and machines. It isn't suitable as a
+/// secret.
 pub fn unique() -> u64 {
     simulated().map_or_else(|| RandomState::new().hash_one(0), |host| host.random())
 }
@@ -243,7 +252,8 @@ pub fn since_1970() -> Duration {
     simulated().map_or_else(|| real().unwrap_or_default(), |host| host.since_1970())
 }
 
-/// Runs a future as part of this process: a simulated machine may pause it, and is told if it panics.
+/// Runs a future as part of this process: a simulated machine may pause it, and is told if it
+/// panics.
 pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
     /// Reports a panic to the simulated machine when unwinding drops it.
     struct PanicReporter(Option<Arc<dyn SimulatedMachine>>);
@@ -266,9 +276,11 @@ pub async fn in_process<T>(task: impl Future<Output = T>) -> T {
     .await
 }
 
-/// Spawns a task of this process on tokio's current runtime, within the current `tracing` span; see [`in_process`].
+/// Spawns a task of this process on tokio's current runtime, within the current `tracing` span; see
+/// [`in_process`].
 pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-    // With a box, tokio's machinery for tasks is compiled once for each type of result, not once for each task.
+    // With a box, tokio's machinery for tasks is compiled once for each type of result, not once
+    // for each task.
     let task: BoxFuture<'static, T> = Box::pin(task);
     let host = simulated().map(|host| (host.count_task(), host));
     let handle = tokio::spawn(

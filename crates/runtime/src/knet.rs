@@ -1,4 +1,5 @@
-//! The transport `knet`: up to eight redundant, encrypted links to each other node, of which one working link is enough.
+//! The transport `knet`: up to eight redundant, encrypted links to each other node, of which one
+//! working link is enough.
 //!
 //! The protocol itself is part of the sans-IO node. This module gives it UDP sockets.
 
@@ -22,7 +23,8 @@ pub use sockets::LinkSockets;
 
 /// A node's links to its peers, each with its own UDP socket and address.
 ///
-/// The node starts as soon as one of its addresses is on this machine, and is cut off when none is left.
+/// The node starts as soon as one of its addresses is on this machine, and is cut off when none is
+/// left.
 #[derive(Clone, Debug)]
 pub struct KnetTransport {
     /// The peers' addresses, the timers and the credentials.
@@ -36,7 +38,8 @@ pub struct KnetTransport {
 }
 
 impl KnetTransport {
-    /// Creates a transport from the settings of the links, and this node's address and port on each link.
+    /// Creates a transport from the settings of the links, and this node's address and port on each
+    /// link.
     ///
     /// # Errors
     ///
@@ -70,9 +73,9 @@ impl KnetTransport {
         &self.own
     }
 
-    /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
-    /// Returns a channel for [`Launch::start`](crate::Launch::start) that reports whether any of them is. Without this call, binding
-    /// is retried every second.
+    /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address
+    /// whether it is on this machine. Returns a channel for [`Launch::start`](crate::Launch::start)
+    /// that reports whether any of them is. Without this call, binding is retried every second.
     pub fn monitor_addresses(
         &mut self,
         watch: impl Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync + 'static,

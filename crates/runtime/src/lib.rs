@@ -1,12 +1,13 @@
 //! **Internal to ringwright: any release may change it.** Programs use the crate `ringwright`.
 //!
-//! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate `ringwright`. [`Launch`] starts the event loop, and
-//! [`NodeHandle`] talks to it.
+//! Runs the sans-IO node of `ringwright-node` on tokio, for the daemon and for the crate
+//! `ringwright`. [`Launch`] starts the event loop, and [`NodeHandle`] talks to it.
 //!
 //! - [`KnetTransport`] gives sockets to the node's links. [`Udp`] carries the ring's bare
 //!   frames, as corosync's `udpu` and `udp` do.
 //! - [`Store`] keeps the state that survives a restart. [`FileStore`] uses corosync's own files.
-//! - [`platform`] is the only module that knows the operating system, and [`host`] lets a simulation replace the machine.
+//! - [`platform`] is the only module that knows the operating system, and [`host`] lets a
+//!   simulation replace the machine.
 //!
 //! All time comes from tokio, so the loop also runs under a paused or simulated clock, if it is
 //! started [on the caller's runtime](NodeThread::of_caller).
@@ -79,7 +80,7 @@ pub use udp::{MulticastGroup, SendThread, Udp, UdpSocket};
 
 /// A boxed future.
 ///
-/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function isn't generic. So the large functions
-/// behind the public API return this type instead. They are then compiled once, and not again after each edit to the program
-/// that calls them.
+/// rustc compiles the body of an `async fn` in every crate that awaits it, even if the function
+/// isn't generic. So the large functions behind the public API return this type instead. They are
+/// then compiled once, and not again after each edit to the program that calls them.
 pub type BoxFuture<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;

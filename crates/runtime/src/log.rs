@@ -1,7 +1,7 @@
 //! Writes a node's events to the `tracing` log.
 //!
-//! This module chooses the level of each event, and limits how often similar events are logged, so that a flapping peer can't flood the
-//! log.
+//! This module chooses the level of each event, and limits how often similar events are logged, so
+//! that a flapping peer can't flood the log.
 
 mod loss;
 #[cfg(feature = "resources")]
@@ -20,8 +20,8 @@ use tracing::{Level, debug, error, info, warn};
 use self::loss::LossMeter;
 use crate::repeats::{Repeats, Summary};
 
-/// How many lines of one kind are logged before further lines are only summarised, for events that a peer or a resource can cause any
-/// number of times.
+/// How many lines of one kind are logged before further lines are only summarised, for events that
+/// a peer or a resource can cause any number of times.
 const REPEATABLE_LINES: u32 = 1;
 /// The limit on log lines for events that follow a change in the cluster.
 const CHANGE_LINES: u32 = 20;
@@ -36,7 +36,8 @@ const NOTICE_TIME: Duration = Duration::from_millis(100);
 struct Style {
     /// The log level.
     level: Level,
-    /// The name of the event's kind. Events of the same kind are summarised together. It is empty if every event is logged.
+    /// The name of the event's kind. Events of the same kind are summarised together. It is empty
+    /// if every event is logged.
     kind: String,
     /// How many events of this kind are logged in full before the rest are summarised.
     full_lines: u32,
@@ -202,7 +203,8 @@ fn style(event: &Event) -> Option<Style> {
 fn ring_style(event: &ring::Event) -> Option<Style> {
     use ring::Event as E;
     Some(match event {
-        // Each reason counts as a kind of its own, so that a frequent reason doesn't hide a rare one.
+        // Each reason counts as a kind of its own, so that a frequent reason doesn't hide a rare
+        // one.
         E::Gather(_) => Style::new(Level::INFO, event, CHANGE_LINES),
         E::TokenLate(_) => Style::new(Level::WARN, "token late", REPEATABLE_LINES),
         E::Implausible(_) => Style::new(Level::WARN, event, REPEATABLE_LINES),

@@ -17,8 +17,9 @@ pub enum Network<T = Udp> {
 }
 
 impl Network {
-    /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address whether it is on this machine.
-    /// Returns a channel for [`Launch::start`](crate::Launch::start) that reports whether any of them is.
+    /// Monitors this node's addresses, on tokio's current runtime: `watch` reports for an address
+    /// whether it is on this machine. Returns a channel for [`Launch::start`](crate::Launch::start)
+    /// that reports whether any of them is.
     pub fn monitor_addresses(
         &mut self,
         watch: impl Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync + 'static,

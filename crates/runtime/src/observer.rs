@@ -1,6 +1,8 @@
-//! Tells a search what the nodes and the program do, so that it can aim its faults and explain a failure.
+//! Tells a search what the nodes and the program do, so that it can aim its faults and explain a
+//! failure.
 //!
-//! A simulation runs all its hosts on one thread, so the observer belongs to the thread. In production there is no observer.
+//! A simulation runs all its hosts on one thread, so the observer belongs to the thread. In
+//! production there is no observer.
 
 use std::cell::Cell;
 use std::fmt::Display;
@@ -79,7 +81,8 @@ pub trait Observer {
     /// Notes an event.
     fn on_event(&self, event: Event<'_>);
 
-    /// Notes that a task is at a point that the program has marked. Returns how long the task has to wait for a fault that may begin.
+    /// Notes that a task is at a point that the program has marked. Returns how long the task has
+    /// to wait for a fault that may begin.
     fn on_fault_point(&self, name: &str) -> Option<Duration>;
 
     /// Like [`Self::on_fault_point`], for a point in one of ringwright's own calls.
@@ -100,7 +103,8 @@ pub fn install(observer: &'static dyn Observer) {
     OBSERVER.set(Some(observer));
 }
 
-/// Passes an event to this thread's observer. Outside a search, no observer is installed and nothing happens.
+/// Passes an event to this thread's observer. Outside a search, no observer is installed and
+/// nothing happens.
 pub fn tell(event: Event<'_>) {
     if let Some(observer) = OBSERVER.get() {
         observer.on_event(event);

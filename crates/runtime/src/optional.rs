@@ -1,7 +1,9 @@
-//! The optional parts of the event loop, as traits: resources, replicas and leaders, and the journal.
+//! The optional parts of the event loop, as traits: resources, replicas and leaders, and the
+//! journal.
 //!
-//! The loop holds them as trait objects, so it is the same code whichever features are switched on, and it is compiled once for each
-//! transport instead of once for each combination of transport, store and executor.
+//! The loop holds them as trait objects, so it is the same code whichever features are switched on,
+//! and it is compiled once for each transport instead of once for each combination of transport,
+//! store and executor.
 
 use std::task::{Context, Poll};
 
@@ -48,7 +50,8 @@ pub trait Program: Send {
     fn on_output(&mut self, clock: Clock, output: ringwright_node::Output, node: &mut Node);
 }
 
-/// Carries out the decisions about replicas, leaders and shards. The crate `ringwright` implements it.
+/// Carries out the decisions about replicas, leaders and shards. The crate `ringwright` implements
+/// it.
 pub trait CoordinationRunner: Send {
     /// Returns `Pending` until there is work.
     fn poll_work(&mut self, cx: &mut Context<'_>) -> Poll<()>;
@@ -56,7 +59,8 @@ pub trait CoordinationRunner: Send {
     /// Returns true if a request waits, or a turn has to be ended.
     fn has_work(&self) -> bool;
 
-    /// Takes the requests that have arrived. Taking them together lets the commands for one replica share a message.
+    /// Takes the requests that have arrived. Taking them together lets the commands for one replica
+    /// share a message.
     fn take_requests(&mut self);
 
     /// Returns the next input for the node. The loop calls [`Self::on_fed`] after feeding it.
@@ -71,14 +75,16 @@ pub trait CoordinationRunner: Send {
     /// Ends a turn of the loop, after all outputs were carried out. This may produce new inputs.
     fn flush(&mut self, node: &Stack);
 
-    /// Returns the reason once, after the voters have reported that this node's disk is retired or shut out.
+    /// Returns the reason once, after the voters have reported that this node's disk is retired or
+    /// shut out.
     fn take_exclusion(&mut self) -> Option<Ended>;
 
     /// Ends all replicas and lease guards, because the node has ended.
     fn finish(&mut self, why: Ended) -> BoxFuture<'_, ()>;
 }
 
-/// Records every input of a node, so that its run can be replayed. The feature `journal` implements it.
+/// Records every input of a node, so that its run can be replayed. The feature `journal` implements
+/// it.
 pub(crate) trait Recorder: Send {
     /// Records the node's start.
     fn start(&mut self, now: Instant, setup: &Setup);

@@ -1,8 +1,9 @@
 //! Creates and opens files safely in a directory that other users may be able to write to.
 //!
-//! The functions here don't follow symbolic links, and refuse files that another user has left in a shared directory such as `/tmp`. The
-//! daemon runs as root, so it also demands directories that nobody else can change. An embedded node can't demand that, because a
-//! container's volume usually belongs to another user or group.
+//! The functions here don't follow symbolic links, and refuse files that another user has left in a
+//! shared directory such as `/tmp`. The daemon runs as root, so it also demands directories that
+//! nobody else can change. An embedded node can't demand that, because a container's volume usually
+//! belongs to another user or group.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read, Write};
@@ -13,7 +14,8 @@ use tracing::warn;
 
 use crate::platform;
 
-/// Creates a node's directory with mode 0750 if it does not exist, and warns if every user could replace the files in it.
+/// Creates a node's directory with mode 0750 if it does not exist, and warns if every user could
+/// replace the files in it.
 pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
     // Each replica opens the directory again.
     static WARNING: Once = Once::new();
@@ -28,7 +30,8 @@ pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates a directory and its parents, so that a power failure doesn't take the synced files in it away with its name.
+/// Creates a directory and its parents, so that a power failure doesn't take the synced files in it
+/// away with its name.
 fn create_durably(directory: &Path) -> io::Result<()> {
     let missing: Vec<_> = directory
         .ancestors()
@@ -44,17 +47,18 @@ fn create_durably(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates a directory of the daemon with mode 0750 if it does not exist, and refuses a directory in which another user could replace
-/// files.
+/// Creates a directory of the daemon with mode 0750 if it does not exist, and refuses a directory
+/// in which another user could replace files.
 ///
 /// # Errors
 ///
-/// Fails if the directory cannot be created, belongs to a user other than root and this process's user, or is writable by others. Sticky
-/// directories such as `/tmp` are accepted.
+/// Fails if the directory cannot be created, belongs to a user other than root and this process's
+/// user, or is writable by others. Sticky directories such as `/tmp` are accepted.
 pub fn open_directory(directory: &Path) -> io::Result<()> {
     let open = || {
         create_durably(directory)?;
-        // The path may be a symbolic link. Its owner is checked too, because that user could point it elsewhere.
+        // The path may be a symbolic link. Its owner is checked too, because that user could point
+        // it elsewhere.
         refuse_foreign_owner(&fs::symlink_metadata(directory)?)?;
         let found = fs::metadata(directory)?;
         refuse_foreign_owner(&found)?;
@@ -94,16 +98,19 @@ pub(crate) fn directory_of(path: &Path) -> &Path {
     parent.unwrap_or(Path::new("."))
 }
 
-/// Opens a file for reading and writing, and creates it if it does not exist. Its mode is 0600, so no other user can open it.
+/// Opens a file for reading and writing, and creates it if it does not exist. Its mode is 0600, so
+/// no other user can open it.
 ///
 /// # Errors
-/// Fails if the file cannot be created or opened, is a link, or belongs to another user and is in a sticky directory.
+/// Fails if the file cannot be created or opened, is a link, or belongs to another user and is in a
+/// sticky directory.
 pub fn open_or_create(path: &Path) -> io::Result<File> {
     let mut options = platform::private_options();
     let options = options.read(true).write(true).create_new(true);
     let opened = match options.open(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-            // Only a file's owner can change its mode, and some volumes have fixed modes. The file is usable all the same.
+            // Only a file's owner can change its mode, and some volumes have fixed modes. The file
+            // is usable all the same.
             restrict(path).or_else(|_| open_file(path))
         }
         other => other.map(Some),
@@ -112,7 +119,8 @@ pub fn open_or_create(path: &Path) -> io::Result<File> {
     opened.map_err(|error| with_path(path, &error))
 }
 
-/// Opens a private file for reading and, if permitted, writing; `None` if it does not exist. Does not follow links.
+/// Opens a private file for reading and, if permitted, writing; `None` if it does not exist. Does
+/// not follow links.
 pub(crate) fn open_file(path: &Path) -> io::Result<Option<File>> {
     let named = match fs::symlink_metadata(path) {
         Ok(named) => named,
@@ -122,8 +130,8 @@ pub(crate) fn open_file(path: &Path) -> io::Result<Option<File>> {
     if !named.is_file() {
         return Err(io::Error::other("not a regular file"));
     }
-    // In a sticky directory, anybody may have planted the file. Elsewhere, another owner is normal: a pod's user id may change, and a
-    // network file system may show all files under one user.
+    // In a sticky directory, anybody may have planted the file. Elsewhere, another owner is normal:
+    // a pod's user id may change, and a network file system may show all files under one user.
     if platform::access(&fs::metadata(directory_of(path))?).is_sticky {
         refuse_foreign_owner(&named)?;
     }

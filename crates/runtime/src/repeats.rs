@@ -1,12 +1,13 @@
-//! Rate limiting for log lines. After the first few lines of one kind, further lines are counted and later reported in one summary. The
-//! module `log` uses it.
+//! Rate limiting for log lines. After the first few lines of one kind, further lines are counted
+//! and later reported in one summary. The module `log` uses it.
 
 use std::time::Duration;
 
 use ringwright_map::VecMap;
 use tokio::time::Instant;
 
-/// First and last interval after which repeated lines are summarized; the interval doubles each time.
+/// First and last interval after which repeated lines are summarized; the interval doubles each
+/// time.
 const INTERVALS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(10));
 
 /// The logged and suppressed lines of one kind.
@@ -44,7 +45,8 @@ pub(crate) struct Summary<L> {
 }
 
 impl<L> Repeats<L> {
-    /// Returns the line if it is among the first `full_lines` of its kind, and should be logged. Otherwise counts it and returns `None`.
+    /// Returns the line if it is among the first `full_lines` of its kind, and should be logged.
+    /// Otherwise counts it and returns `None`.
     pub(crate) fn take(
         &mut self,
         now: Instant,
@@ -86,7 +88,8 @@ impl<L> Repeats<L> {
         summaries
     }
 
-    /// Returns the summaries of all suppressed lines, whether or not they are due. Call this when the node ends.
+    /// Returns the summaries of all suppressed lines, whether or not they are due. Call this when
+    /// the node ends.
     pub(crate) fn remaining_summaries(&mut self, now: Instant) -> Vec<Summary<L>> {
         let kinds = std::mem::take(&mut self.0).into_iter();
         let rest = kinds.filter_map(|(_, kind)| {
@@ -102,7 +105,8 @@ impl<L> Repeats<L> {
 mod tests {
     use super::*;
 
-    /// Logs a thousand events per second for an hour, and checks in which seconds lines are written.
+    /// Logs a thousand events per second for an hour, and checks in which seconds lines are
+    /// written.
     #[test]
     fn repeated_lines_are_summarized() {
         let start = Instant::now();

@@ -1,4 +1,5 @@
-//! The requests that the program's handles send to the event loop, and the bounded channels that carry them.
+//! The requests that the program's handles send to the event loop, and the bounded channels that
+//! carry them.
 
 use std::sync::Arc;
 
@@ -13,11 +14,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use crate::sessions::{Mailbox, Member, SessionDropped};
 use crate::{CoordinationRunner, Counters, KnetTransport, RequestError, Statistics};
 
-/// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each token visit sends the messages queued
-/// by then, so a short queue would waste visits on few small messages.
+/// Maximum number of requests queued for the loop, over all sessions; further senders wait. Each
+/// token visit sends the messages queued by then, so a short queue would waste visits on few small
+/// messages.
 pub(crate) const REQUESTS_MAX: usize = 512;
 
-/// A payload above this length in bytes also needs one of [`LONG_MAX`] permits, so that the queue never holds more than 48 MiB.
+/// A payload above this length in bytes also needs one of [`LONG_MAX`] permits, so that the queue
+/// never holds more than 48 MiB.
 pub(crate) const LONG_PAYLOAD: usize = 32 << 10;
 /// How many long payloads may be queued at once.
 const LONG_MAX: usize = 32;
@@ -38,8 +41,8 @@ pub(crate) type Condition = Box<dyn FnMut(&Stack) -> bool + Send>;
 #[cfg(feature = "resources")]
 pub(crate) type ChangeReply = oneshot::Sender<Option<Result<CibVersion, ChangeError>>>;
 
-/// A control request to the event loop. Most are answered at once; a change of the resource configuration is answered once all members have
-/// stored it.
+/// A control request to the event loop. Most are answered at once; a change of the resource
+/// configuration is answered once all members have stored it.
 pub(crate) enum Control {
     /// Runs a closure on the node; `None` before it has started.
     Query(Query),
@@ -64,7 +67,8 @@ pub(crate) enum Control {
     Counters(oneshot::Sender<Counters>),
     /// Returns what the loop and the socket have measured.
     Statistics(oneshot::Sender<Statistics>),
-    /// Sends a peer directory's address lists directly to other nodes, bypassing the ring. They may be lost.
+    /// Sends a peer directory's address lists directly to other nodes, bypassing the ring. They may
+    /// be lost.
     Direct(Vec<(NodeId, Bytes)>),
     /// Installs the part of the loop for replicas, leaders and shards.
     Attach(Box<dyn CoordinationRunner>),
@@ -72,7 +76,8 @@ pub(crate) enum Control {
     Leave,
 }
 
-/// A request from a group session. These requests are handled in order, and wait while the node's send queue is full.
+/// A request from a group session. These requests are handled in order, and wait while the node's
+/// send queue is full.
 #[derive(Debug)]
 pub(crate) enum SessionRequest {
     /// Joins a group; answered when the node has accepted it.
@@ -84,7 +89,8 @@ pub(crate) enum SessionRequest {
         /// Receives the node's answer.
         reply: oneshot::Sender<Result<(), Rejected>>,
     },
-    /// Leaves the group. With `died`, the other members are told that the process died instead of leaving.
+    /// Leaves the group. With `died`, the other members are told that the process died instead of
+    /// leaving.
     Leave { member: Member, died: bool },
     /// Sends to the group.
     Multicast {
@@ -121,7 +127,8 @@ pub(crate) struct Inbox {
     pub(crate) control: mpsc::Receiver<Control>,
     /// Requests from group sessions.
     pub(crate) requests: mpsc::Receiver<SessionRequest>,
-    /// Sessions that the program has dropped. The channel is unbounded, but never holds more entries than there are sessions.
+    /// Sessions that the program has dropped. The channel is unbounded, but never holds more
+    /// entries than there are sessions.
     pub(crate) dropped: mpsc::UnboundedReceiver<SessionDropped>,
 }
 

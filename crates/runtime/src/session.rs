@@ -1,5 +1,5 @@
-//! The program's handle for a process group (corosync's CPG): [`GroupSession`] receives the group's messages and membership changes, and
-//! [`GroupSender`] sends.
+//! The program's handle for a process group (corosync's CPG): [`GroupSession`] receives the group's
+//! messages and membership changes, and [`GroupSender`] sends.
 //!
 //! The event loop's side of each session is in the module `sessions`.
 
@@ -45,16 +45,19 @@ pub struct GroupSender {
 impl GroupSender {
     /// Sends a message to the group, including this process.
     ///
-    /// Waits while the node's queue of messages for the token is full, so that senders run at the speed of the ring. `Ok` means
-    /// that the node has accepted the message; it is delivered, in sending order, unless the node dies first.
+    /// Waits while the node's queue of messages for the token is full, so that senders run at the
+    /// speed of the ring. `Ok` means that the node has accepted the message; it is delivered, in
+    /// sending order, unless the node dies first.
     ///
-    /// Once [`GroupSession::recv`] returns the message, every member that stays in a ring with this node delivers it at the same position
-    /// in the order. That isn't a guarantee for all nodes: if the network is partitioned at that moment, only one side may ever receive
-    /// it. Before relying on it, wait for the next membership or for answers from a quorum.
+    /// Once [`GroupSession::recv`] returns the message, every member that stays in a ring with this
+    /// node delivers it at the same position in the order. That isn't a guarantee for all nodes: if
+    /// the network is partitioned at that moment, only one side may ever receive it. Before relying
+    /// on it, wait for the next membership or for answers from a quorum.
     ///
     /// # Errors
     ///
-    /// [`SendError::TooLong`] if the message is longer than [`PAYLOAD_MAX`]; [`SendError::Ended`] if the session has ended.
+    /// [`SendError::TooLong`] if the message is longer than [`PAYLOAD_MAX`]; [`SendError::Ended`]
+    /// if the session has ended.
     pub async fn send(&self, payload: impl Into<Bytes>) -> Result<(), SendError> {
         // Yield to other tasks now and then, because the fast path below never waits.
         consume_budget().await;
@@ -65,8 +68,8 @@ impl GroupSender {
         }
     }
 
-    /// Sends one part of a long message. Sessions receive reassembled messages of up to 16 MiB. The remaining parts must follow without
-    /// another message of this process in between.
+    /// Sends one part of a long message. Sessions receive reassembled messages of up to 16 MiB. The
+    /// remaining parts must follow without another message of this process in between.
     ///
     /// # Errors
     ///
@@ -126,7 +129,8 @@ impl GroupSender {
     }
 }
 
-/// A local process in a group. It sends messages to the group, and receives the group's events in the same order as every other member.
+/// A local process in a group. It sends messages to the group, and receives the group's events in
+/// the same order as every other member.
 ///
 /// Dropping it leaves the group. The node keeps running as long as there is a session.
 #[derive(Debug)]
@@ -189,18 +193,21 @@ impl GroupSession {
         self.sender.send(payload).await
     }
 
-    /// Receives the next event. The first is the membership that includes this process. Cancel safe.
+    /// Receives the next event. The first is the membership that includes this process. Cancel
+    /// safe.
     ///
     /// # Errors
     ///
-    /// Fails once the session has ended and all its events have been received. The error says why it ended.
+    /// Fails once the session has ended and all its events have been received. The error says why
+    /// it ended.
     pub async fn recv(&mut self) -> Result<Event, SessionEnded> {
         loop {
             if let Some(event) = self.events.pop_front() {
                 return Ok(event);
             }
-            // `recv` returns nothing once the task has used up tokio's budget for this poll, which a task that also sends does all the
-            // time. Its events would pile up until the session is removed from the group. `try_recv` needs no budget.
+            // `recv` returns nothing once the task has used up tokio's budget for this poll, which
+            // a task that also sends does all the time. Its events would pile up until the session
+            // is removed from the group. `try_recv` needs no budget.
             let delivery = match self.deliveries.try_recv() {
                 Ok(delivery) => Some(delivery),
                 Err(_) => self.deliveries.recv().await,
@@ -219,14 +226,16 @@ impl GroupSession {
         }
     }
 
-    /// Makes this session a proxy for another program, which gets its events from [`NodeHandle::feed`]: this session no longer receives
-    /// events, and dropping it reports to the other members that the process died.
+    /// Makes this session a proxy for another program, which gets its events
+    /// from [`NodeHandle::feed`]: this session no longer receives events, and dropping it reports
+    /// to the other members that the process died.
     pub fn detach(&mut self) {
         self.deliveries.close();
         self.sender.shared.detached.store(true, Ordering::Relaxed);
     }
 
-    /// Leaves the group. Events continue until [`SessionEnded::Left`]; the last one is the membership without this process.
+    /// Leaves the group. Events continue until [`SessionEnded::Left`]; the last one is the
+    /// membership without this process.
     ///
     /// # Errors
     ///

@@ -1,7 +1,8 @@
-//! The event loop's side of group sessions: delivers each group event to the local sessions in that group.
+//! The event loop's side of group sessions: delivers each group event to the local sessions in that
+//! group.
 //!
-//! Each session has a bounded queue. A session that doesn't read its events is removed from its group, so that it can't stall the ring or
-//! exhaust the memory.
+//! Each session has a bounded queue. A session that doesn't read its events is removed from its
+//! group, so that it can't stall the ring or exhaust the memory.
 
 use std::iter::repeat_n;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -15,8 +16,9 @@ use tracing::warn;
 
 use crate::Ended;
 
-/// Maximum number of unread events in a session. This is more than the number of short messages that can wait for the token, which the
-/// node's thread delivers within milliseconds. Otherwise a sender's own burst would remove it from its group whenever its thread is late.
+/// Maximum number of unread events in a session. This is more than the number of short messages
+/// that can wait for the token, which the node's thread delivers within milliseconds. Otherwise a
+/// sender's own burst would remove it from its group whenever its thread is late.
 pub const SESSION_EVENTS_MAX: usize = 1 << 15;
 
 /// Maximum number of unread payload bytes in a session.
@@ -28,7 +30,8 @@ pub enum SessionEnded {
     /// The session left the group.
     #[error("the process left the group")]
     Left,
-    /// More than [`SESSION_EVENTS_MAX`] events or [`SESSION_BYTES_MAX`] bytes were unread: it was removed from the group.
+    /// More than [`SESSION_EVENTS_MAX`] events or [`SESSION_BYTES_MAX`] bytes were unread: it was
+    /// removed from the group.
     #[error(
         "the process was removed from the group: more than {SESSION_EVENTS_MAX} events or \
                  {SESSION_BYTES_MAX} bytes were unread"
@@ -53,7 +56,8 @@ pub(crate) struct Member {
 pub(crate) struct SessionDropped {
     /// The session's process and group.
     pub(crate) member: Member,
-    /// The session's shared state. Its address distinguishes the session from a later session of the same process.
+    /// The session's shared state. Its address distinguishes the session from a later session of
+    /// the same process.
     pub(crate) shared: Arc<Shared>,
 }
 
@@ -84,7 +88,8 @@ pub(crate) struct Shared {
     pub(crate) bytes: AtomicUsize,
     /// Why no more events will come.
     pub(crate) ended: OnceLock<SessionEnded>,
-    /// True if the session is a proxy for another program: see [`GroupSession::detach`](crate::GroupSession::detach).
+    /// True if the session is a proxy for another program: see
+    /// [`GroupSession::detach`](crate::GroupSession::detach).
     pub(crate) detached: AtomicBool,
 }
 
@@ -132,8 +137,8 @@ struct Session {
 }
 
 impl Session {
-    /// Returns true if the session has joined and still reads its events. A session that the program has dropped is removed when its
-    /// `Dropped` notice arrives.
+    /// Returns true if the session has joined and still reads its events. A session that the
+    /// program has dropped is removed when its `Dropped` notice arrives.
     fn is_listening(&self) -> bool {
         self.joined && !self.mailbox.is_closed()
     }
@@ -162,12 +167,14 @@ impl Session {
         let Shared { events, bytes, .. } = &*self.mailbox.shared;
         events.fetch_add(next.events.len(), Ordering::Relaxed);
         bytes.fetch_add(next.bytes, Ordering::Relaxed);
-        // Sending fails if the program has dropped the session, whose `Dropped` notice is then on its way.
+        // Sending fails if the program has dropped the session, whose `Dropped` notice is then on
+        // its way.
         let _ = self.mailbox.deliveries.send(next);
     }
 }
 
-/// Returns whether the event reports that the process `own` has joined, and whether it reports that this process has left.
+/// Returns whether the event reports that the process `own` has joined, and whether it reports that
+/// this process has left.
 fn joins_and_leaves(event: &Event, own: Process) -> (bool, bool) {
     match event {
         Event::Message { .. } => (false, false),
@@ -224,7 +231,8 @@ impl Sessions {
         Some(session)
     }
 
-    /// Adds an event to the next batch of each session in its group. Removes and returns the sessions whose queue is full.
+    /// Adds an event to the next batch of each session in its group. Removes and returns the
+    /// sessions whose queue is full.
     pub(crate) fn deliver(&mut self, event: Event) -> Vec<Member> {
         let (Event::Message { group, .. } | Event::Membership { group, .. }) = &event;
         // In the usual case, a message for a single session, the event needn't be copied.
@@ -286,7 +294,8 @@ impl Sessions {
         }
     }
 
-    /// Sends queued events to the sessions in batches, since sending on a channel costs more than a small message.
+    /// Sends queued events to the sessions in batches, since sending on a channel costs more than a
+    /// small message.
     pub(crate) fn flush(&mut self) {
         if std::mem::take(&mut self.unflushed) {
             self.by_group

@@ -1,4 +1,5 @@
-//! The traits through which the event loop sends and receives the ring's bare frames: a [`Transport`] creates [`Socket`]s.
+//! The traits through which the event loop sends and receives the ring's bare frames: a
+//! [`Transport`] creates [`Socket`]s.
 //!
 //! [`Udp`](crate::Udp) implements them. Implement them yourself to run a node over another network.
 
@@ -13,7 +14,8 @@ use crate::Alarm;
 /// Maximum length of a datagram that a node accepts, in bytes; longer ones are dropped.
 pub const DATAGRAM_MAX: usize = 65536;
 
-/// Number of datagrams received at a time. No more are received until these are handled and timers have had their turn.
+/// Number of datagrams received at a time. No more are received until these are handled and timers
+/// have had their turn.
 pub const BATCH_MAX: usize = 64;
 
 /// Received datagrams that have not been handled yet, oldest first.
@@ -31,18 +33,19 @@ pub trait Transport: Send + 'static {
     /// After an error, the loop tries again: soon at first, and then every second.
     fn bind(&mut self) -> impl Future<Output = io::Result<Self::Socket>> + Send;
 
-    /// Returns a node of this configuration for which the transport has no address. The configuration is then refused. By default, this
-    /// returns `None`.
+    /// Returns a node of this configuration for which the transport has no address. The
+    /// configuration is then refused. By default, this returns `None`.
     fn lacks_address(&self, _config: &Config) -> Option<NodeId> {
         None
     }
 
-    /// Called when the node's configuration has changed, except for this node's address: `socket`, if there is one, and any socket
-    /// bound from now on must send to [`Config::nodes`] and listen to them. The socket stays open and keeps its pending
-    /// datagrams.
+    /// Called when the node's configuration has changed, except for this node's address: `socket`,
+    /// if there is one, and any socket bound from now on must send to [`Config::nodes`] and listen
+    /// to them. The socket stays open and keeps its pending datagrams.
     fn reconfigure(&mut self, config: &Config, socket: Option<&mut Self::Socket>);
 
-    /// Returns the timer that wakes the loop at its node's deadlines; called once, inside the runtime.
+    /// Returns the timer that wakes the loop at its node's deadlines; called once, inside the
+    /// runtime.
     fn alarm(&self) -> Alarm {
         Alarm::default()
     }
@@ -52,27 +55,30 @@ pub trait Transport: Send + 'static {
 pub trait Socket: Send + 'static {
     /// Sends datagrams in order, each to one other node or to all other nodes.
     ///
-    /// One system call may send several of them; their order is kept for each node. Datagrams may be lost: this never waits long,
-    /// tries every node even if one fails, and returns the first error, which is counted and logged.
+    /// One system call may send several of them; their order is kept for each node. Datagrams may
+    /// be lost: this never waits long, tries every node even if one fails, and returns the first
+    /// error, which is counted and logged.
     fn send(
         &mut self,
         datagrams: &[(Target, Bytes)],
     ) -> impl Future<Output = io::Result<()>> + Send;
 
-    /// Waits for a datagram or a [`Socket::link_hint`], then appends pending datagrams to `batch` until it holds [`BATCH_MAX`];
-    /// the last system call may add a few more.
+    /// Waits for a datagram or a [`Socket::link_hint`], then appends pending datagrams to `batch`
+    /// until it holds [`BATCH_MAX`]; the last system call may add a few more.
     ///
-    /// Must be cancel safe: a datagram taken from the network is either in `batch` or returned by the next call. It may return
-    /// without a datagram. On an error the loop closes the socket and binds a new one.
+    /// Must be cancel safe: a datagram taken from the network is either in `batch` or returned by
+    /// the next call. It may return without a datagram. On an error the loop closes the socket and
+    /// binds a new one.
     fn receive(&mut self, batch: &mut Batch) -> impl Future<Output = io::Result<()>> + Send;
 
-    /// Returns the next hint from the host about the path to other nodes. Called after each receive, once its datagrams are
-    /// handled. A network without hints returns `None`. A socket that wraps another must forward this call, or the inner
-    /// [`receive`](Self::receive) would return immediately.
+    /// Returns the next hint from the host about the path to other nodes. Called after each
+    /// receive, once its datagrams are handled. A network without hints returns `None`. A socket
+    /// that wraps another must forward this call, or the inner [`receive`](Self::receive) would
+    /// return immediately.
     fn link_hint(&mut self) -> Option<LinkHint>;
 
-    /// Pings another node's host once, without waiting. An answer follows as [`LinkHint::HostUp`]. By default, this does nothing,
-    /// and dead hosts are noticed later.
+    /// Pings another node's host once, without waiting. An answer follows as [`LinkHint::HostUp`].
+    /// By default, this does nothing, and dead hosts are noticed later.
     fn ping(&mut self, _node: NodeId) {}
 
     /// Discards pending datagrams.

@@ -1,5 +1,6 @@
-//! What the event loop and its sockets measure, in addition to the counters of the sans-IO node. The daemon reads it with
-//! [`NodeHandle::statistics`](crate::NodeHandle::statistics), and shows it as corosync's statistics and as metrics.
+//! What the event loop and its sockets measure, in addition to the counters of the sans-IO node.
+//! The daemon reads it with [`NodeHandle::statistics`](crate::NodeHandle::statistics), and shows it
+//! as corosync's statistics and as metrics.
 
 use std::time::Duration;
 
@@ -13,14 +14,17 @@ pub struct Statistics {
     pub since_token: Option<Duration>,
     /// Number of consecutive batches of datagrams that couldn't all be sent.
     pub failed_sends: u32,
-    /// The state and the counters of the knet links. It is `None` without knet, and while none of the node's addresses is on this machine.
+    /// The state and the counters of the knet links. It is `None` without knet, and while none of
+    /// the node's addresses is on this machine.
     pub knet: Option<KnetStatistics>,
 }
 
-/// Measurements of the transport `knet`, since its sockets were bound. The counters begin at the node's start.
+/// Measurements of the transport `knet`, since its sockets were bound. The counters begin at the
+/// node's start.
 ///
-/// The times are taken from a sample of the packets. Each time covers all work on a packet, most of which is the named operation. The time for a packet that the ring sends in answer to
-/// another may include the ring's work.
+/// The times are taken from a sample of the packets. Each time covers all work on a packet, most of
+/// which is the named operation. The time for a packet that the ring sends in answer to another may
+/// include the ring's work.
 #[derive(Clone, Debug, Default)]
 pub struct KnetStatistics {
     /// The state of every link to every other node, ascending.
@@ -65,7 +69,8 @@ impl Times {
 }
 
 impl KnetStatistics {
-    /// Records how long knet took for one input. The change of its counters shows which operation the time belongs to.
+    /// Records how long knet took for one input. The change of its counters shows which operation
+    /// the time belongs to.
     pub(crate) fn add(&mut self, time: Duration, before: &Stats, after: &Stats) {
         let encrypted = u32::try_from(after.encrypted - before.encrypted).unwrap_or(u32::MAX);
         if after.compressed > before.compressed {

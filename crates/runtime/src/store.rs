@@ -1,7 +1,8 @@
 //! The [`Store`] trait, through which a node keeps the little state that must survive a restart:
 //! its ring sequence number and the resource configuration.
 //!
-//! [`FileStore`] uses corosync's own files, and [`MemoryStore`] is for tests and for nodes without a disk.
+//! [`FileStore`] uses corosync's own files, and [`MemoryStore`] is for tests and for nodes without
+//! a disk.
 
 #[cfg(feature = "resources")]
 mod config;
@@ -35,10 +36,12 @@ pub trait Store: Send + 'static {
     /// An error means that the state exists but can't be read. The node then doesn't start.
     fn load(&mut self) -> io::Result<Stable>;
 
-    /// Makes `stable` durable: after a crash at any point, [`Store::load`] returns either it or the previous state.
+    /// Makes `stable` durable: after a crash at any point, [`Store::load`] returns either it or the
+    /// previous state.
     ///
-    /// Ring sequences are saved ahead of their use while the node keeps running; only at its start does it wait for this. Saving is
-    /// retried after an error. A node whose saved sequences are used up forms no ring until it succeeds.
+    /// Ring sequences are saved ahead of their use while the node keeps running; only at its start
+    /// does it wait for this. Saving is retried after an error. A node whose saved sequences are
+    /// used up forms no ring until it succeeds.
     fn save(&mut self, stable: Stable) -> impl Future<Output = io::Result<()>> + Send;
 
     /// Returns the directory in which the node's replicas are stored too. Default: none.
@@ -46,7 +49,8 @@ pub trait Store: Send + 'static {
         None
     }
 
-    /// Returns the last saved resource configuration; `None` on the first start, or if no saved configuration is readable.
+    /// Returns the last saved resource configuration; `None` on the first start, or if no saved
+    /// configuration is readable.
     ///
     /// # Errors
     ///
@@ -56,11 +60,11 @@ pub trait Store: Send + 'static {
         Ok(None)
     }
 
-    /// Makes the resource configuration durable: after a crash at any point, [`Store::load_config`] returns either this configuration or
-    /// the previous one.
+    /// Makes the resource configuration durable: after a crash at any point, [`Store::load_config`]
+    /// returns either this configuration or the previous one.
     ///
-    /// The node keeps running meanwhile. Configurations are saved one at a time, and saving is retried after an error. A change is only
-    /// acknowledged once it is saved.
+    /// The node keeps running meanwhile. Configurations are saved one at a time, and saving is
+    /// retried after an error. A change is only acknowledged once it is saved.
     #[cfg(feature = "resources")]
     fn save_config(
         &mut self,
@@ -71,7 +75,8 @@ pub trait Store: Send + 'static {
     }
 }
 
-/// A node's store, shared by the futures that save the ring's state and the resource configuration while the event loop runs.
+/// A node's store, shared by the futures that save the ring's state and the resource configuration
+/// while the event loop runs.
 pub(crate) type SharedStore = Mutex<Box<dyn DynStore>>;
 
 /// The part of [`Store`] that a running node needs, as a trait object.

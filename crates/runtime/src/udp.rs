@@ -1,6 +1,8 @@
-//! corosync's unencrypted transports: `udpu`, which sends a copy of each datagram to every node, and `udp`, which uses multicast.
+//! corosync's unencrypted transports: `udpu`, which sends a copy of each datagram to every node,
+//! and `udp`, which uses multicast.
 //!
-//! [`Udp`] implements [`Transport`] for both. The submodules hold the socket code, some of which the transport `knet` uses too.
+//! [`Udp`] implements [`Transport`] for both. The submodules hold the socket code, some of which
+//! the transport `knet` uses too.
 
 pub(crate) mod coalesce;
 pub(crate) mod echo;
@@ -31,10 +33,11 @@ pub struct Udp {
     pub nodes: Vec<(NodeId, IpAddr)>,
     /// `totem.interface.mcastport`, the same on every node. Default 5405.
     pub port: u16,
-    /// `totem.block_unlisted_ips`: drop datagrams from addresses outside the nodelist. Only with `udpu`.
+    /// `totem.block_unlisted_ips`: drop datagrams from addresses outside the nodelist. Only with
+    /// `udpu`.
     pub block_unlisted: bool,
-    /// Transport `udp`: the group that all nodes listen to. Without one, this is transport `udpu`, which sends a datagram for all
-    /// nodes to each one separately.
+    /// Transport `udp`: the group that all nodes listen to. Without one, this is transport `udpu`,
+    /// which sends a datagram for all nodes to each one separately.
     pub group: Option<MulticastGroup>,
 }
 
@@ -72,7 +75,8 @@ impl Udp {
 }
 
 impl Udp {
-    /// Returns a node's address from its entry in a new configuration, or its current address if the entry has none.
+    /// Returns a node's address from its entry in a new configuration, or its current address if
+    /// the entry has none.
     fn address_of(&self, node: &ringwright_totem::NodeEntry) -> Option<IpAddr> {
         let known = || {
             self.nodes

@@ -1,6 +1,8 @@
-//! A channel with one current value, like [`tokio::sync::watch`], whose waiting tasks wake in a fixed order.
+//! A channel with one current value, like [`tokio::sync::watch`], whose waiting tasks wake in a
+//! fixed order.
 //!
-//! tokio spreads the waiting tasks over eight lists at random, so a simulation with two such tasks wouldn't repeat.
+//! tokio spreads the waiting tasks over eight lists at random, so a simulation with two such tasks
+//! wouldn't repeat.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -54,7 +56,8 @@ impl<T> Sender<T> {
         self.value.borrow()
     }
 
-    /// Changes the value in place, and tells the receivers if `modify` returns true. Returns the same.
+    /// Changes the value in place, and tells the receivers if `modify` returns true. Returns the
+    /// same.
     pub fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let is_modified = self.value.send_if_modified(modify);
         if is_modified {
@@ -83,8 +86,9 @@ impl<T> Sender<T> {
 
 /// Shows the latest value of something that changes. A slow reader skips the values in between.
 ///
-/// It works like [`tokio::sync::watch::Receiver`], but waiting tasks wake in a fixed order, so that simulations repeat. Each clone
-/// remembers which value it has seen. The node can't change the value while it is borrowed, so keep borrows short.
+/// It works like [`tokio::sync::watch::Receiver`], but waiting tasks wake in a fixed order, so that
+/// simulations repeat. Each clone remembers which value it has seen. The node can't change the
+/// value while it is borrowed, so keep borrows short.
 pub struct Receiver<T> {
     /// The value, and the version that this receiver has seen.
     value: watch::Receiver<T>,
@@ -141,7 +145,8 @@ impl<T> Receiver<T> {
         tokio::task::coop::consume_budget().await;
         loop {
             let woken = self.waiting.notified();
-            // This comes first, or a last value that arrives between the two checks would be missed.
+            // This comes first, or a last value that arrives between the two checks would be
+            // missed.
             let is_closed = self.has_changed().is_err();
             if self.value.borrow_and_update().has_changed() {
                 return Ok(());
@@ -152,7 +157,8 @@ impl<T> Receiver<T> {
         }
     }
 
-    /// Waits for a value that satisfies `holds`, beginning with the current value, and returns it. Cancel safe.
+    /// Waits for a value that satisfies `holds`, beginning with the current value, and returns it.
+    /// Cancel safe.
     ///
     /// # Errors
     /// Fails if the last value doesn't satisfy `holds`.
@@ -164,7 +170,8 @@ impl<T> Receiver<T> {
         let mut checks = pin!(tokio::task::unconstrained(self.value.wait_for(holds)));
         loop {
             let woken = self.waiting.notified();
-            // tokio's future tests the value and returns it under one lock. It gets no waker, because `woken` wakes the task.
+            // tokio's future tests the value and returns it under one lock. It gets no waker,
+            // because `woken` wakes the task.
             if let Poll::Ready(result) = checks
                 .as_mut()
                 .poll(&mut Context::from_waker(Waker::noop()))

@@ -1,7 +1,7 @@
 //! Typed ids, and the vectors that they index.
 //!
-//! Nodes, resources, actions and colocations refer to each other in cycles, so the scheduler keeps each kind in an [`Arena`] and links them
-//! by id. Separate id types prevent mixing them up.
+//! Nodes, resources, actions and colocations refer to each other in cycles, so the scheduler keeps
+//! each kind in an [`Arena`] and links them by id. Separate id types prevent mixing them up.
 
 use alloc::vec::Vec;
 use core::marker::PhantomData;

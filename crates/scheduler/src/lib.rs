@@ -2,18 +2,21 @@
 //!
 //! A resource scheduler that makes the same decisions as Pacemaker's.
 //!
-//! [`place`] takes a cluster information base (CIB), which holds the configuration and the current status. It returns where each resource
-//! should run, and the transition graph: the actions that get there, with their dependencies. [`Options`] selects the Pacemaker [`Release`]
-//! to follow. ringwright's resource manager executes the graph, and `ringwright place` prints it.
+//! [`place`] takes a cluster information base (CIB), which holds the configuration and the current
+//! status. It returns where each resource should run, and the transition graph: the actions that
+//! get there, with their dependencies. [`Options`] selects the Pacemaker [`Release`] to follow.
+//! ringwright's resource manager executes the graph, and `ringwright place` prints it.
 //!
-//! The crate does no I/O and reads no clock, so every node computes the same result from the same input.
+//! The crate does no I/O and reads no clock, so every node computes the same result from the same
+//! input.
 //!
 //! Internally, a run has five stages, each with its own module:
 //!
 //! 1. `state` reads the configuration, and derives the current state from the operation history.
 //! 2. `constraint` expands the constraints to locations, colocations and orderings.
 //! 3. `assign` scores the nodes, and chooses one for each resource.
-//! 4. `action` creates the actions, and `propagation` works out which of them are required and can run.
+//! 4. `action` creates the actions, and `propagation` works out which of them are required and can
+//!    run.
 //! 5. `graph` and `summary` produce the results.
 #![cfg_attr(not(feature = "meta-data"), no_std)]
 #![warn(clippy::missing_errors_doc)]

@@ -1,6 +1,8 @@
-//! Predicts the status after a transition graph has been executed, assuming that every step succeeds.
+//! Predicts the status after a transition graph has been executed, assuming that every step
+//! succeeds.
 //!
-//! The result can be scheduled again, which is how `ringwright place` shows the final state, and how tests check that a plan is complete.
+//! The result can be scheduled again, which is how `ringwright place` shows the final state, and
+//! how tests check that a plan is complete.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -11,7 +13,8 @@ use crate::cib::{Attrs, Cib, HistoryEntry, HistoryResource, NodeState, Text};
 use crate::graph::{Graph, Step};
 
 impl Graph {
-    /// Returns a copy of `cib` whose status shows all steps as successfully executed, except those that are [`stuck`](Self::stuck).
+    /// Returns a copy of `cib` whose status shows all steps as successfully executed, except those
+    /// that are [`stuck`](Self::stuck).
     pub fn simulate(&self, cib: &Cib) -> Cib {
         let mut after = cib.clone();
         let entries = || cib.status.nodes.iter().flat_map(|n| &n.history);
@@ -84,7 +87,8 @@ fn node_state<'c>(cib: &'c mut Cib, node: &str) -> &'c mut NodeState {
     &mut nodes[place]
 }
 
-/// Records the successful execution of an agent's action in the node's history. `moment` is in seconds since the Unix epoch.
+/// Records the successful execution of an agent's action in the node's history. `moment` is in
+/// seconds since the Unix epoch.
 fn execute(cib: &mut Cib, step: &Step, moment: i64) {
     let (Some(node), Some(recorded_id), Some(history)) =
         (&step.node, &step.recorded_id, &step.history)
@@ -112,7 +116,8 @@ fn execute(cib: &mut Cib, step: &Step, moment: i64) {
         }));
         state.history.len() - 1
     });
-    // Call ids are counted within one history record. If the resource has several records on this node, start again from 1.
+    // Call ids are counted within one history record. If the resource has several records on this
+    // node, start again from 1.
     let named = |h: &&Arc<HistoryResource>| h.id == state.history[place].id;
     let one = state.history.iter().filter(named).nth(1).is_none();
     let ops = &mut Arc::make_mut(&mut state.history[place]).ops;

@@ -1,6 +1,7 @@
 //! A read-only view of the current state of all nodes and resources, like the output of `crm_mon`.
 //!
-//! [`overview`] only interprets the status section and makes no decisions. The command line uses it to print a cluster's status.
+//! [`overview`] only interprets the status section and makes no decisions. The command line uses it
+//! to print a cluster's status.
 
 use alloc::format;
 use alloc::string::String;
@@ -14,7 +15,8 @@ use crate::state::{Kind, NodeKind, Role, WorkingSet};
 /// Nodes and resources of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Overview {
-    /// True if fencing is enabled but no fence device is configured. Nothing is started or stopped in that case.
+    /// True if fencing is enabled but no fence device is configured. Nothing is started or stopped
+    /// in that case.
     pub lacks_fencing: bool,
     /// Nodes, sorted by name.
     pub nodes: Vec<NodeOverview>,
@@ -37,7 +39,8 @@ pub struct NodeOverview {
     pub remote: bool,
     /// True if the node is an active member of the cluster.
     pub online: bool,
-    /// True if the state of the node's resources is unknown. If fencing is enabled, the node must be fenced.
+    /// True if the state of the node's resources is unknown. If fencing is enabled, the node must
+    /// be fenced.
     pub unclean: bool,
     /// True if the node is on standby, and therefore may not run resources.
     pub standby: bool,

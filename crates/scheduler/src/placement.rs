@@ -1,5 +1,5 @@
-//! The scheduler's entry points [`place`] and [`active`], with their options and results. `WorkingSet::decide` lists the stages of a run in
-//! order.
+//! The scheduler's entry points [`place`] and [`active`], with their options and results.
+//! `WorkingSet::decide` lists the stages of a run in order.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,28 +14,33 @@ use crate::state::{Role, WorkingSet};
 /// The scheduler's inputs other than the cluster information base (CIB).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Options {
-    /// The Pacemaker release whose behaviour to reproduce. By default it is detected from the CIB; see [`Release::detect`].
+    /// The Pacemaker release whose behaviour to reproduce. By default it is detected from the CIB;
+    /// see [`Release::detect`].
     pub release: Option<Release>,
-    /// The time at which rules and timeouts are evaluated, in seconds since the Unix epoch. It overrides the CIB's `execution-date`.
+    /// The time at which rules and timeouts are evaluated, in seconds since the Unix epoch. It
+    /// overrides the CIB's `execution-date`.
     pub now: Option<i64>,
-    /// The time to use if neither `now` nor the CIB's `execution-date` is set, in seconds since the Unix epoch. Default: 0.
+    /// The time to use if neither `now` nor the CIB's `execution-date` is set, in seconds since the
+    /// Unix epoch. Default: 0.
     pub clock: i64,
     /// Whether to fill in [`Placement::scores`] and [`Placement::reasons`]. Default: `false`.
     pub scores: bool,
-    /// Whether to fill in each step's [`Instructions`](crate::Instructions), which are needed to run its agent. Default: `false`.
+    /// Whether to fill in each step's [`Instructions`](crate::Instructions), which are needed to
+    /// run its agent. Default: `false`.
     pub instructions: bool,
 }
 
 impl Options {
-    /// Returns the time for which the scheduler decides, in seconds since the Unix epoch: `now`, else the CIB's `execution-date`, else
-    /// `clock`.
+    /// Returns the time for which the scheduler decides, in seconds since the Unix epoch: `now`,
+    /// else the CIB's `execution-date`, else `clock`.
     pub fn time(&self, cib: &Cib) -> i64 {
         self.now
             .or_else(|| cib.attrs.get("execution-date").map(leading_integer))
             .unwrap_or(self.clock)
     }
 
-    /// Returns the Pacemaker release whose behaviour is reproduced: `release`, or else the one detected from the CIB.
+    /// Returns the Pacemaker release whose behaviour is reproduced: `release`, or else the one
+    /// detected from the CIB.
     pub fn rules(&self, cib: &Cib) -> Release {
         self.release.unwrap_or_else(|| Release::detect(cib))
     }
@@ -87,7 +92,8 @@ impl Verb {
     }
 }
 
-/// What will happen to one resource or node, such as a move. A change summarizes several steps of the graph.
+/// What will happen to one resource or node, such as a move. A change summarizes several steps of
+/// the graph.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     /// The kind of change.
@@ -124,7 +130,8 @@ pub struct Active {
 /// A resource's score on a node, at one stage of the assignment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScoreEntry {
-    /// The stage, under the name that `crm_simulate --show-scores` prints, such as `pcmk__primitive_assign`.
+    /// The stage, under the name that `crm_simulate --show-scores` prints, such as
+    /// `pcmk__primitive_assign`.
     pub step: &'static str,
     /// The resource.
     pub resource: Text,
@@ -143,15 +150,17 @@ pub struct Placement {
     pub graph: Graph,
     /// The score of each resource on each node. Empty unless [`Options::scores`] is set.
     pub scores: Vec<ScoreEntry>,
-    /// The contributions to each score, in the order in which they were made. Empty unless [`Options::scores`] is set.
+    /// The contributions to each score, in the order in which they were made. Empty unless
+    /// [`Options::scores`] is set.
     pub reasons: Vec<Reason>,
     /// The resources that are currently active.
     pub now: Vec<Active>,
 }
 
 impl Placement {
-    /// Returns the first reason that excludes a node for a resource; later reasons only lower the score further. Returns `None` if the
-    /// node's final score isn't negative, or if no scores were recorded.
+    /// Returns the first reason that excludes a node for a resource; later reasons only lower the
+    /// score further. Returns `None` if the node's final score isn't negative, or if no scores were
+    /// recorded.
     pub fn reason_against(&self, resource: &str, node: &str) -> Option<&Reason> {
         let mut reasons = self.reasons.iter().filter(|it| {
             crate::cib::primitive::base_id(&it.resource) == resource && it.node == node
@@ -242,7 +251,8 @@ pub fn active(cib: &Cib, options: &Options) -> Result<Vec<Active>, UnsupportedFe
 }
 
 impl WorkingSet<'_> {
-    /// Runs all stages of the scheduler. Their order matters, because each stage builds on the scores and actions of the earlier ones.
+    /// Runs all stages of the scheduler. Their order matters, because each stage builds on the
+    /// scores and actions of the earlier ones.
     fn decide(&mut self) {
         self.apply_health();
         self.expand_constraints();
@@ -280,7 +290,8 @@ impl WorkingSet<'_> {
     pub(crate) fn active(&self) -> Vec<Active> {
         let mut out = Vec::new();
         for &top in &self.top {
-            // A group or clone whose only active parts are blocked on lost nodes has no nodes of its own, and is listed as stopped.
+            // A group or clone whose only active parts are blocked on lost nodes has no nodes of
+            // its own, and is listed as stopped.
             let lost = !self.rscs[top].is_primitive() && self.rscs[top].running_on.is_empty();
             if !lost {
                 self.collect_active(top, &mut out);
@@ -320,7 +331,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the role to report for a running resource. An instance of a promotable clone is `Unpromoted` rather than `Started`.
+    /// Returns the role to report for a running resource. An instance of a promotable clone is
+    /// `Unpromoted` rather than `Started`.
     fn shown_role(&self, rsc: crate::arena::RscId) -> Role {
         let r = &self.rscs[rsc];
         let promotable = self.clone_of(rsc).is_some_and(|c| self.rscs[c].promotable);

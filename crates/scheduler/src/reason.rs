@@ -1,6 +1,8 @@
-//! Explanations of scores: each [`Reason`] is one contribution to a resource's score on a node, with its [`Cause`].
+//! Explanations of scores: each [`Reason`] is one contribution to a resource's score on a node,
+//! with its [`Cause`].
 //!
-//! They are recorded if [`Options::scores`](crate::Options::scores) is set, and `ringwright place --why` prints them.
+//! They are recorded if [`Options::scores`](crate::Options::scores) is set, and
+//! `ringwright place --why` prints them.
 
 use alloc::string::{String, ToString};
 use core::fmt;
@@ -10,8 +12,8 @@ use crate::cib::{Score, Text};
 
 /// One change to a resource's score on a node.
 ///
-/// Applied in order, the changes for a resource and node yield the final score. The initial score is 0; with `symmetric-cluster=false`, a
-/// node initially has no score and isn't a candidate.
+/// Applied in order, the changes for a resource and node yield the final score. The initial score
+/// is 0; with `symmetric-cluster=false`, a node initially has no score and isn't a candidate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
     /// The resource, including the instance number.
@@ -147,8 +149,8 @@ impl fmt::Display for Reason {
 }
 
 impl Reason {
-    /// Formats the change for display: a signed difference such as `+100`, the new score such as `=5` if the old one was infinite,
-    /// `+INFINITY`, `-INFINITY`, or `excluded`.
+    /// Formats the change for display: a signed difference such as `+100`, the new score such as
+    /// `=5` if the old one was infinite, `+INFINITY`, `-INFINITY`, or `excluded`.
     pub fn amount(&self) -> String {
         let finite = |s: Score| s.abs() < crate::cib::INFINITY;
         match (self.before, self.after) {

@@ -1,7 +1,7 @@
 //! The Pacemaker releases whose scheduler is reproduced, and how they differ.
 //!
-//! Every difference is a named predicate on [`Release`], which the rest of the crate asks instead of comparing versions. Each predicate's
-//! comment describes the behaviour when it returns true.
+//! Every difference is a named predicate on [`Release`], which the rest of the crate asks instead
+//! of comparing versions. Each predicate's comment describes the behaviour when it returns true.
 
 use crate::cib::options::old_name;
 use crate::cib::value::{parse_bool, version};
@@ -18,8 +18,9 @@ pub enum Release {
 }
 
 impl Release {
-    /// Guesses which release wrote a CIB. The evidence is, in this order: its schema and option names, its `dc-version`, its feature set,
-    /// and whether its node states contain times. Returns 2.1.5 if nothing points to a newer release.
+    /// Guesses which release wrote a CIB. The evidence is, in this order: its schema and option
+    /// names, its `dc-version`, its feature set, and whether its node states contain times. Returns
+    /// 2.1.5 if nothing points to a newer release.
     pub fn detect(cib: &Cib) -> Self {
         let schema = cib.attrs.get("validate-with").unwrap_or_default();
         let schema = schema.strip_prefix("pacemaker-").map_or([0; 3], version);
@@ -110,7 +111,8 @@ impl Release {
         self.is_3()
     }
 
-    /// Of several values for a meta attribute of an operation, the last one with the lowest score wins.
+    /// Of several values for a meta attribute of an operation, the last one with the lowest score
+    /// wins.
     pub(crate) fn last_operation_value_wins(self) -> bool {
         !self.is_3()
     }
@@ -232,12 +234,14 @@ impl Release {
 
 /// Clones.
 impl Release {
-    /// An instance of an ordered clone starts after all earlier ones, not only after the previous one.
+    /// An instance of an ordered clone starts after all earlier ones, not only after the previous
+    /// one.
     pub(crate) fn ordered_instances_wait_for_all(self) -> bool {
         self.is_3()
     }
 
-    /// A clone instance stays on its node, unless all remaining instances are needed for nodes that it prefers.
+    /// A clone instance stays on its node, unless all remaining instances are needed for nodes that
+    /// it prefers.
     pub(crate) fn clone_instances_stay(self) -> bool {
         self.is_3()
     }
@@ -263,7 +267,8 @@ impl Release {
         self.is_3()
     }
 
-    /// Returns the word in the summary for an action that can run, but not as part of a live migration.
+    /// Returns the word in the summary for an action that can run, but not as part of a live
+    /// migration.
     pub(crate) fn cannot_migrate(self) -> &'static str {
         if self.is_3() {
             "unmigrateable"

@@ -1,7 +1,7 @@
 //! A merge sort that tolerates comparisons which aren't a total order.
 //!
-//! Several of Pacemaker's comparisons aren't transitive. The standard library's sort may panic on them, and the result depends on which
-//! pairs are compared, so the algorithm is fixed here.
+//! Several of Pacemaker's comparisons aren't transitive. The standard library's sort may panic on
+//! them, and the result depends on which pairs are compared, so the algorithm is fixed here.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;

@@ -1,5 +1,5 @@
-//! Condenses the planned actions into one [`Change`] per resource, such as "move" or "restart". This corresponds to the transition summary
-//! that `crm_simulate` prints.
+//! Condenses the planned actions into one [`Change`] per resource, such as "move" or "restart".
+//! This corresponds to the transition summary that `crm_simulate` prints.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -124,7 +124,8 @@ impl WorkingSet<'_> {
         id.is_some_and(|a| !self.actions[a].optional)
     }
 
-    /// Adds the change for a resource whose role stays the same. It may still move, restart or reload.
+    /// Adds the change for a resource whose role stays the same. It may still move, restart or
+    /// reload.
     fn same_role(
         &mut self,
         rsc: RscId,
@@ -209,7 +210,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Creates a change. It is blocked if `action` can't run, and its reason is that of `why`, or else of `action`.
+    /// Creates a change. It is blocked if `action` can't run, and its reason is that of `why`, or
+    /// else of `action`.
     fn change(
         &self,
         verb: Verb,

@@ -37,7 +37,8 @@ fn every_prefix_is_rejected() {
 
 #[test]
 fn references_copy_a_million_elements_at_most() {
-    // The references expand to slightly more than a million elements, which is just over the reader's limit.
+    // The references expand to slightly more than a million elements, which is just over the
+    // reader's limit.
     let inner = "<expression attribute='a' operation='defined'/>".repeat(1000);
     let outer = "<rule id-ref='inner'/>".repeat(1000);
     let rules = [("inner", inner), ("outer", outer)]

@@ -1,5 +1,5 @@
-//! Properties of all clusters: decisions are deterministic and stable, the order of siblings is irrelevant, nothing runs twice, and bans
-//! are respected.
+//! Properties of all clusters: decisions are deterministic and stable, the order of siblings is
+//! irrelevant, nothing runs twice, and bans are respected.
 
 use std::collections::BTreeMap;
 
@@ -165,8 +165,9 @@ impl Spec {
         };
         let is_clone = |n: usize| self.resources[n % self.resources.len()].0 == Kind::Clone;
         for &(x, y, score) in &self.colocations {
-            // A finite negative colocation with a clone is left out. It is applied to one instance after the other while nodes remain, so
-            // the result depends on the instances' order, and Pacemaker moves resources that it has already placed.
+            // A finite negative colocation with a clone is left out. It is applied to one instance
+            // after the other while nodes remain, so the result depends on the instances' order,
+            // and Pacemaker moves resources that it has already placed.
             if (is_clone(x) || is_clone(y)) && (-INFINITY + 1..0).contains(&score) {
                 continue;
             }
@@ -215,8 +216,9 @@ proptest! {
 
     #[test]
     fn placed_resources_stay(spec in spec()) {
-        // The property doesn't hold with colocations: a resource's scores then depend on where others ran before, so Pacemaker moves it
-        // once more. Nor does it hold if nodes have different scores for a clone, whose instances then swap places.
+        // The property doesn't hold with colocations: a resource's scores then depend on where
+        // others ran before, so Pacemaker moves it once more. Nor does it hold if nodes have
+        // different scores for a clone, whose instances then swap places.
         let mut spec = spec;
         spec.colocations.clear();
         let clones: Vec<bool> = spec.resources.iter().map(|(kind, _)| *kind == Kind::Clone).collect();
@@ -235,7 +237,8 @@ proptest! {
     fn sibling_order_does_not_matter(spec in spec(), seed in any::<usize>()) {
         let cib = spec.cib();
         let mut turned = cib.clone();
-        // Resources and colocations are not reordered, because their order decides which resource is placed first.
+        // Resources and colocations are not reordered, because their order decides which resource
+        // is placed first.
         turned.nodes.reverse();
         let states = &mut turned.status.nodes;
         let by = seed % states.len();

@@ -7,7 +7,8 @@ use ringwright_scheduler::{Cib, Release};
 
 use crate::support::pacemakers_cases;
 
-/// Returns a configuration with this schema, cluster options, primitive, and sections after the constraints.
+/// Returns a configuration with this schema, cluster options, primitive, and sections after the
+/// constraints.
 fn configuration(schema: &str, options: &str, primitive: &str, rest: &str) -> String {
     format!(
         r#"<cib crm_feature_set="3.0.5" validate-with="pacemaker-{schema}" epoch="1" num_updates="0" admin_epoch="0">
@@ -105,7 +106,8 @@ fn old_settings() -> Vec<String> {
     options.chain(primitives).chain(rests).collect()
 }
 
-/// Returns the configuration without arbitrary results of an upgrade: ids of sets and pairs, and empty sets.
+/// Returns the configuration without arbitrary results of an upgrade: ids of sets and pairs, and
+/// empty sets.
 fn normalized(name: &str, text: &str) -> Vec<String> {
     let cib = Cib::parse(name, text)
         .unwrap_or_else(|error| panic!("{error}"))
@@ -122,7 +124,8 @@ fn normalized(name: &str, text: &str) -> Vec<String> {
             .filter(|word| !made || !word.starts_with("id="));
         lines.push(words.collect::<Vec<_>>().join(" "));
     }
-    // Leave out the root element, which names the schema and the version, and the status, which an upgrade doesn't change.
+    // Leave out the root element, which names the schema and the version, and the status, which an
+    // upgrade doesn't change.
     let status = lines.iter().position(|line| line.contains("<status"));
     lines.truncate(status.expect("a status"));
     lines.drain(..1);

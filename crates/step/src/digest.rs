@@ -1,7 +1,7 @@
 //! The hash over all events and datagrams of a run.
 //!
-//! [`History`](crate::History) updates it as the run goes on. Tests compare digests to show that a seed is reproducible, or that a
-//! refactoring hasn't changed any behaviour.
+//! [`History`](crate::History) updates it as the run goes on. Tests compare digests to show that a
+//! seed is reproducible, or that a refactoring hasn't changed any behaviour.
 
 use std::fmt::{self, Write};
 

@@ -1,7 +1,7 @@
 //! The bodies of the fuzz targets for the wire format and for a node.
 //!
-//! They are plain functions, so that both the fuzzers in `fuzz/` and ordinary tests can call them. [`corpus`] replays the fuzzers' saved
-//! inputs in a test.
+//! They are plain functions, so that both the fuzzers in `fuzz/` and ordinary tests can call them.
+//! [`corpus`] replays the fuzzers' saved inputs in a test.
 
 pub mod corpus;
 
@@ -21,7 +21,8 @@ use ringwright_totem::{
     Config, GroupName, Input, Instant, LinkHint, NodeId, Output, RingId, Stable,
 };
 
-/// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a round trip.
+/// Decodes `data` as a frame, and its contents as far as possible. Decoded data must survive a
+/// round trip.
 ///
 /// # Panics
 /// Panics if it doesn't.
@@ -38,13 +39,15 @@ pub fn decode(data: &[u8]) {
     );
     let mut expected = datagram[..encoded.len()].to_vec();
     if matches!(&frame, Frame::HoldCancel(it) if it.extension == Extension::LeaseRequest) {
-        // A request ends with a serial and a holder. Its serial has no meaning: senders write 0, and receivers ignore it.
+        // A request ends with a serial and a holder. Its serial has no meaning: senders write 0,
+        // and receivers ignore it.
         expected[encoded.len() - 8..][..4].fill(0);
     }
     if let Frame::Join(join) = &frame
         && let Some(observations) = &join.observations
     {
-        // Two flags precede the number of broken paths and the counted list. Senders write true as 1, and receivers accept all but 0.
+        // Two flags precede the number of broken paths and the counted list. Senders write true as
+        // 1, and receivers accept all but 0.
         let flags = encoded.len() - 4 * observations.unheard.len() - 8;
         for flag in &mut expected[flags..][..2] {
             *flag = u8::from(*flag != 0);
@@ -76,7 +79,8 @@ pub fn decode(data: &[u8]) {
     }
 }
 
-/// Feeds one node of three with inputs derived from `data`: time, commands, raw and well-formed datagrams of this ring.
+/// Feeds one node of three with inputs derived from `data`: time, commands, raw and well-formed
+/// datagrams of this ring.
 ///
 /// # Panics
 /// Panics if the node does, or if one of its invariants is violated.
@@ -96,7 +100,8 @@ pub fn node(data: &[u8]) {
     }
 }
 
-/// The fuzzer's remaining input, from which all decisions are read. Reads return zeros once it is used up.
+/// The fuzzer's remaining input, from which all decisions are read. Reads return zeros once it is
+/// used up.
 struct FuzzInput<'a>(&'a [u8]);
 
 impl FuzzInput<'_> {
@@ -149,7 +154,8 @@ struct SingleNode {
 }
 
 impl SingleNode {
-    /// Reads one input from the fuzzer's bytes, gives it to the node, and checks the node's invariants.
+    /// Reads one input from the fuzzer's bytes, gives it to the node, and checks the node's
+    /// invariants.
     fn step(&mut self, script: &mut FuzzInput<'_>) {
         let input = match script.u8() % 10 {
             0 => {
@@ -207,7 +213,8 @@ impl SingleNode {
         bytes.into()
     }
 
-    /// Returns a request of a local client or an operator: a reload, a change of groups, or a multicast.
+    /// Returns a request of a local client or an operator: a reload, a change of groups, or a
+    /// multicast.
     fn command(&self, script: &mut FuzzInput<'_>) -> Input {
         let group = GroupName::new(&[b'a' + script.u8() % 3]).expect("the name is short");
         let pid = u32::from(script.u8() % 3);
@@ -234,7 +241,8 @@ impl SingleNode {
         }
     }
 
-    /// Returns a ring id: the node's current one in half of the cases, and otherwise a plausible other one.
+    /// Returns a ring id: the node's current one in half of the cases, and otherwise a plausible
+    /// other one.
     fn ring(&self, script: &mut FuzzInput<'_>) -> RingId {
         let now = self.node.stack().ring_id();
         match script.u8() % 4 {
@@ -247,7 +255,8 @@ impl SingleNode {
         }
     }
 
-    /// Returns a well-formed frame whose sequence numbers are often close to the node's own, so that it isn't simply dropped.
+    /// Returns a well-formed frame whose sequence numbers are often close to the node's own, so
+    /// that it isn't simply dropped.
     fn frame(&self, script: &mut FuzzInput<'_>) -> Frame {
         let sender = script.node();
         let header = Header::new(sender);

@@ -1,7 +1,7 @@
 //! The record of everything that happens in a run.
 //!
-//! Both engines append to a [`History`]. The checkers in [`check`](crate::check) read it, and so do [`narrate`](crate::narrate) and
-//! [`timeline`](crate::timeline), which present it to people.
+//! Both engines append to a [`History`]. The checkers in [`check`](crate::check) read it, and so do
+//! [`narrate`](crate::narrate) and [`timeline`](crate::timeline), which present it to people.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
@@ -17,7 +17,8 @@ use crate::digest::Digest;
 use crate::host::{Exit, HeldResource};
 use crate::script::{ScriptCommand, Store};
 
-/// One run of a node's process, from its start to its end. It is printed as `n2`, with one `'` for each restart.
+/// One run of a node's process, from its start to its end. It is printed as `n2`, with one `'` for
+/// each restart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Incarnation {
     /// The node.
@@ -58,7 +59,8 @@ pub struct SentMessage {
 
 /// Something that happened on one node.
 ///
-/// The `Debug` text of a value feeds the [`Digest`], so renaming a variant or a field changes all recorded digests.
+/// The `Debug` text of a value feeds the [`Digest`], so renaming a variant or a field changes all
+/// recorded digests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordKind {
     /// The node started, with or without its stored ring sequence.
@@ -69,7 +71,8 @@ pub enum RecordKind {
     Bound(IpAddr),
     /// The socket is closed because its address is gone.
     Unbound,
-    /// The node is bound to this address but receives nothing, not even its own datagrams, so its view of the membership is frozen.
+    /// The node is bound to this address but receives nothing, not even its own datagrams, so its
+    /// view of the membership is frozen.
     SendOnly(IpAddr),
     /// The node exited by itself.
     Ended(Exit),
@@ -107,11 +110,13 @@ pub enum RecordKind {
     Event(Event),
     /// The resource manager emitted an event.
     Resource(manager::Event),
-    /// The machine has started to hold a resource, or has renewed its lease on it. Instances of clones aren't recorded.
+    /// The machine has started to hold a resource, or has renewed its lease on it. Instances of
+    /// clones aren't recorded.
     Holds {
         /// The resource.
         resource: String,
-        /// The end of the lease in true time; `None` if the resource has no lease, and is held until it is stopped.
+        /// The end of the lease in true time; `None` if the resource has no lease, and is held
+        /// until it is stopped.
         until: Option<Instant>,
     },
     /// The machine has lost or released a resource before the end of its lease.
@@ -125,7 +130,8 @@ pub struct AppliedCommand {
     pub at: Instant,
     /// The command.
     pub command: ScriptCommand,
-    /// True if the command had no effect, for example because it started a daemon that was running, or killed one that wasn't.
+    /// True if the command had no effect, for example because it started a daemon that was running,
+    /// or killed one that wasn't.
     pub no_effect: bool,
 }
 
@@ -153,7 +159,8 @@ pub struct History {
     pub digest: Digest,
     /// The time up to which the engine `Step` has run.
     pub(crate) until: Instant,
-    /// The idle time that the engine has skipped instead of simulating it. It is added to the time of each new record.
+    /// The idle time that the engine has skipped instead of simulating it. It is added to the time
+    /// of each new record.
     pub(crate) skipped: Duration,
 }
 
@@ -175,13 +182,15 @@ pub fn payload(id: MessageId, len: usize) -> Bytes {
     bytes.into()
 }
 
-/// Returns the eight bytes at word offset `place` of a payload. They differ between messages and between offsets.
+/// Returns the eight bytes at word offset `place` of a payload. They differ between messages and
+/// between offsets.
 fn filler(id: MessageId, place: u64) -> [u8; 8] {
     let word = (u64::from(id.0) << 32 | place).wrapping_mul(0x9E37_79B9_7F4A_7C15);
     word.to_le_bytes()
 }
 
-/// Returns true if the bytes after the message number are exactly those of the payload of message `id`.
+/// Returns true if the bytes after the message number are exactly those of the payload of message
+/// `id`.
 fn is_payload(id: MessageId, bytes: &[u8]) -> bool {
     let (words, end) = bytes.get(PAYLOAD_MIN..).unwrap_or_default().as_chunks();
     let mut places = (0..).zip(words);
@@ -211,8 +220,8 @@ impl History {
         });
     }
 
-    /// Records the resources that a machine has gained or lost between `before` and `after`. `true_time` converts a time on the machine's
-    /// clock to true time.
+    /// Records the resources that a machine has gained or lost between `before` and `after`.
+    /// `true_time` converts a time on the machine's clock to true time.
     pub fn record_holdings(
         &mut self,
         at: Instant,

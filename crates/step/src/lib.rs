@@ -1,7 +1,8 @@
-//! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use `ringwright-turmoil`.
+//! **Internal to ringwright: any release may change it.** To test a program that embeds a node, use
+//! `ringwright-turmoil`.
 //!
-//! This crate simulates whole clusters deterministically in virtual time, for ringwright's own tests and for `ringwright sim`.
-//! It needs neither an async runtime nor an operating system.
+//! This crate simulates whole clusters deterministically in virtual time, for ringwright's own
+//! tests and for `ringwright sim`. It needs neither an async runtime nor an operating system.
 //!
 //! [`Step`] drives the sans-IO state machines from an event queue, and is fast. It can also run the
 //! production event loop on each machine: see [`hosted`]. A test injects faults by hand through a

@@ -1,7 +1,7 @@
 //! Builds a simulated cluster from the corosync.conf files that a user supplies.
 //!
-//! `ringwright sim` and `ringwright explain` accept one file for all nodes, or one file per node. [`Setup::from_files`] works out which
-//! file belongs to which machine.
+//! `ringwright sim` and `ringwright explain` accept one file for all nodes, or one file per node.
+//! [`Setup::from_files`] works out which file belongs to which machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -54,10 +54,12 @@ pub enum FilesError {
 pub const NODES_MAX: usize = 32;
 
 impl Setup {
-    /// Creates the machines of a cluster from one file for all of them, or from several. A file belongs to the node whose address
-    /// is its `bindnetaddr`, or whose name, address or id is part of the file's path, or else to the next node.
+    /// Creates the machines of a cluster from one file for all of them, or from several. A file
+    /// belongs to the node whose address is its `bindnetaddr`, or whose name, address or id is part
+    /// of the file's path, or else to the next node.
     ///
-    /// The longest nodelist determines the machines. Names are not resolved, but get made-up addresses.
+    /// The longest nodelist determines the machines. Names are not resolved, but get made-up
+    /// addresses.
     pub fn from_files(files: &[File], implementation: Implementation) -> Result<Self, FilesError> {
         let configs: Vec<Config> = files
             .iter()
@@ -97,8 +99,9 @@ impl Setup {
         Ok(setup)
     }
 
-    /// Adds the machines that were left out because their address has a typo in the longest nodelist. The address comes from another file
-    /// that spells it correctly, or from dropping stray letters before its digits.
+    /// Adds the machines that were left out because their address has a typo in the longest
+    /// nodelist. The address comes from another file that spells it correctly, or from dropping
+    /// stray letters before its digits.
     fn add_mistyped(&mut self, configs: &[Config], text: &str, implementation: Implementation) {
         for node in configs.iter().flat_map(|config| &config.nodes) {
             let Some(id) = node.id.filter(|id| !self.machines.contains_key(id)) else {
@@ -139,8 +142,8 @@ fn has_typo(node: &ringwright_conf::Node) -> bool {
 /// A test of whether the file with the given index belongs to the given node and machine.
 type Hint<'a> = dyn Fn(NodeId, &Machine, usize) -> bool + 'a;
 
-/// Assigns files to nodes, and returns pairs of a node and the index of its file. The `bindnetaddr` decides first, then the file's path.
-/// The remaining files go to the remaining nodes in order.
+/// Assigns files to nodes, and returns pairs of a node and the index of its file. The `bindnetaddr`
+/// decides first, then the file's path. The remaining files go to the remaining nodes in order.
 fn owners(setup: &Setup, files: &[File], configs: &[Config]) -> Vec<(NodeId, usize)> {
     let mut owners: Vec<(NodeId, usize)> = Vec::new();
     let signs: [&Hint<'_>; 2] = [
@@ -157,7 +160,8 @@ fn owners(setup: &Setup, files: &[File], configs: &[Config]) -> Vec<(NodeId, usi
                 || names.any(|name| is_part(&name, &files[file].name))
         },
     ];
-    // A hint only counts if it matches exactly one file, and neither that file nor the node is assigned yet.
+    // A hint only counts if it matches exactly one file, and neither that file nor the node is
+    // assigned yet.
     for sign in signs {
         for (&node, machine) in &setup.machines {
             let hits: Vec<usize> = (0..files.len())

@@ -20,7 +20,8 @@ pub enum Detail {
     Messages,
 }
 
-/// Returns the story of a run: the actions applied to the cluster and the events of its nodes, in chronological order.
+/// Returns the story of a run: the actions applied to the cluster and the events of its nodes, in
+/// chronological order.
 #[must_use]
 pub fn story(history: &History, detail: Detail) -> String {
     let mut story = String::new();
@@ -44,7 +45,8 @@ pub fn story(history: &History, detail: Detail) -> String {
     story
 }
 
-/// Appends the line for a script command. Commands that send a message only appear at the highest level of detail.
+/// Appends the line for a script command. Commands that send a message only appear at the highest
+/// level of detail.
 fn write_command(story: &mut String, applied: &AppliedCommand, detail: Detail) {
     let AppliedCommand {
         at,

@@ -1,6 +1,8 @@
-//! Runs a generated [`Plan`] of faults on an engine, waits for the cluster to recover, and checks the history.
+//! Runs a generated [`Plan`] of faults on an engine, waits for the cluster to recover, and checks
+//! the history.
 //!
-//! The random tests and the `replay` program call [`seed`]. A failure includes the command line that reproduces it.
+//! The random tests and the `replay` program call [`seed`]. A failure includes the command line
+//! that reproduces it.
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -20,11 +22,13 @@ use crate::world::World;
 /// The virtual time between two checks of whether the cluster has settled.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The maximum number of engine steps in a run of up to eight nodes, which is several times what any seed needs. For larger clusters the
-/// limit grows with the cube of their size, because they have more paths and longer timeouts.
+/// The maximum number of engine steps in a run of up to eight nodes, which is several times what
+/// any seed needs. For larger clusters the limit grows with the cube of their size, because they
+/// have more paths and longer timeouts.
 const STEPS_MAX: u64 = 3_000_000;
 
-/// The time that a new cluster runs before the first fault, in which its members measure their paths and disks.
+/// The time that a new cluster runs before the first fault, in which its members measure their
+/// paths and disks.
 const WARM_UP: Duration = Duration::from_secs(5);
 
 /// A run without a violation.
@@ -34,7 +38,8 @@ pub struct PassedRun {
     pub digest: Digest,
     /// Time from the last fault until all nodes are in one ring with the right quorum verdict.
     pub together_after: Duration,
-    /// `together_after` expressed in membership rounds (token timeout plus consensus timeout); see [`rounds`].
+    /// `together_after` expressed in membership rounds (token timeout plus consensus timeout); see
+    /// [`rounds`].
     pub rounds: u32,
     /// Time from the last fault until all nodes are in one ring and everything is delivered.
     pub settled_after: Duration,
@@ -70,22 +75,25 @@ pub fn replay_line<W: World>(schedule: Schedule, seed: u64, nodes: Option<u32>) 
 
 /// Returns the time limit for a cluster to settle once the faults are over.
 ///
-/// Missing nodes have to be declared failed by consensus and merged again, and pending messages have to be sent. On a slow
-/// network that takes several gather phases: eight times both timeouts, plus a margin.
+/// Missing nodes have to be declared failed by consensus and merged again, and pending messages
+/// have to be sent. On a slow network that takes several gather phases: eight times both timeouts,
+/// plus a margin.
 #[must_use]
 pub fn time_limit(plan: &Plan) -> Duration {
     let timing = &plan.settings.timing;
     8 * (timing.token() + timing.consensus()) + Duration::from_secs(10)
 }
 
-/// The maximum number of membership [`rounds`] after the last fault of a random schedule until all nodes are in one ring. One round is
-/// usually enough, but partitions whose JOIN messages cross on a slow network may need more.
+/// The maximum number of membership [`rounds`] after the last fault of a random schedule until all
+/// nodes are in one ring. One round is usually enough, but partitions whose JOIN messages cross on
+/// a slow network may need more.
 pub const ROUNDS_MAX: u32 = 3;
 
-/// Returns the number of rounds of the protocol's own timers, including partial ones, by which `time` exceeds 2 s.
+/// Returns the number of rounds of the protocol's own timers, including partial ones, by which
+/// `time` exceeds 2 s.
 ///
-/// A round is the token timeout, after which a token or a commit token counts as lost, plus the consensus timeout, after which
-/// silent nodes are declared failed.
+/// A round is the token timeout, after which a token or a commit token counts as lost, plus the
+/// consensus timeout, after which silent nodes are declared failed.
 #[must_use]
 pub fn rounds(plan: &Plan, time: Duration) -> u32 {
     let timing = &plan.settings.timing;
@@ -126,14 +134,16 @@ pub fn run<W: World>(world: &mut W, plan: &Plan) -> Result<PassedRun, Violation>
     let passed = run_script(world, &plan, budget)?;
     wait_for_resources(world, &plan, service, false, budget)?;
     check::one_holder::check(world.history(), &plan.settings)?;
-    // This comes last, so that a seed which is known to exclude a healthy node can't hide a worse failure.
+    // This comes last, so that a seed which is known to exclude a healthy node can't hide a worse
+    // failure.
     if let Some(healthy) = &service.healthy {
         healthy.check(world.history(), &(start..plan.faults_end))?;
     }
     Ok(passed)
 }
 
-/// Applies each command of a script at its time. `budget` is the number of engine steps that are left.
+/// Applies each command of a script at its time. `budget` is the number of engine steps that are
+/// left.
 fn play<W: World>(world: &mut W, script: &Script, budget: &mut u64) -> Result<(), Violation> {
     for (at, command) in script {
         run_within(world, *at, budget)?;
@@ -142,7 +152,8 @@ fn play<W: World>(world: &mut W, script: &Script, budget: &mut u64) -> Result<()
     Ok(())
 }
 
-/// Waits until all nodes are in one ring and the service's resources run. If `is_new`, it first submits their configuration.
+/// Waits until all nodes are in one ring and the service's resources run. If `is_new`, it first
+/// submits their configuration.
 fn wait_for_resources<W: World>(
     world: &mut W,
     plan: &Plan,
@@ -181,7 +192,8 @@ fn run_script<W: World>(
 ) -> Result<PassedRun, Violation> {
     play(world, &plan.script, budget)?;
     let settled = settle(world, plan, budget);
-    // A safety violation is reported first, because it may be the reason why the cluster didn't settle.
+    // A safety violation is reported first, because it may be the reason why the cluster didn't
+    // settle.
     check::safety(world.history(), &plan.settings)?;
     let (together_after, settled_after) = settled?;
     Ok(PassedRun {
@@ -198,7 +210,8 @@ pub fn run_until<W: World>(world: &mut W, at: Instant) {
     while world.step(at) {}
 }
 
-/// Like [`run_until`], but fails if the run uses up its `budget` of engine steps, which indicates a storm of datagrams.
+/// Like [`run_until`], but fails if the run uses up its `budget` of engine steps, which indicates a
+/// storm of datagrams.
 fn run_within<W: World>(world: &mut W, at: Instant, budget: &mut u64) -> Result<(), Violation> {
     while world.step(at) {
         *budget -= 1;
@@ -215,7 +228,8 @@ fn run_within<W: World>(world: &mut W, at: Instant, budget: &mut u64) -> Result<
     Ok(())
 }
 
-/// Waits until all nodes are in one ring, and then until all messages are delivered. Returns both times, counted from the last fault.
+/// Waits until all nodes are in one ring, and then until all messages are delivered. Returns both
+/// times, counted from the last fault.
 fn settle<W: World>(
     world: &mut W,
     plan: &Plan,
@@ -244,8 +258,9 @@ fn settle<W: World>(
     loop {
         match check::settled::check(world, &plan.settings) {
             Ok(()) => return Ok((together_after, world.now().since(plan.faults_end))),
-            // On a slow network, a long send queue is acceptable as long as it shrinks, so the limit is extended. Only deliveries count as
-            // progress, because other records, such as lease renewals, never stop.
+            // On a slow network, a long send queue is acceptable as long as it shrinks, so the
+            // limit is extended. Only deliveries count as progress, because other records, such as
+            // lease renewals, never stop.
             Err(violation)
                 if violation.property == check::self_delivery::PROPERTY
                     && world.now() >= limit

@@ -1,7 +1,7 @@
 //! The [`Settings`] from which an engine creates a cluster: its size, seed, timeouts and machines.
 //!
-//! Most tests use default machines, whose daemon configuration is built here. Machines with their own corosync.conf come from
-//! [`setup`](crate::setup).
+//! Most tests use default machines, whose daemon configuration is built here. Machines with their
+//! own corosync.conf come from [`setup`](crate::setup).
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
@@ -26,15 +26,16 @@ pub struct Settings {
     pub quorum: quorum::Options,
     /// The ring's timers and constants.
     pub timing: Timing,
-    /// The machines; `None` means default ones. If set, `quorum` and `timing` are those of the first machine's file, and only
-    /// used by the checkers.
+    /// The machines; `None` means default ones. If set, `quorum` and `timing` are those of the
+    /// first machine's file, and only used by the checkers.
     pub setup: Option<Setup>,
     /// The nodes with a resource manager, by default none. The others only vote.
     pub managers: BTreeSet<NodeId>,
-    /// The largest error in the rate of a machine's clock, in parts per million. Each machine's actual error is drawn from the seed.
+    /// The largest error in the rate of a machine's clock, in parts per million. Each machine's
+    /// actual error is drawn from the seed.
     pub clock_error: u32,
-    /// The longest time that a disk takes to store a ring sequence while its node runs. Each write takes between half of this and all of
-    /// it. Default: zero.
+    /// The longest time that a disk takes to store a ring sequence while its node runs. Each write
+    /// takes between half of this and all of it. Default: zero.
     pub sync_time: Duration,
     /// The processor time of datagrams, on the engine [`Step`](crate::Step). Default: none.
     pub processor: ProcessorCost,
@@ -129,7 +130,8 @@ impl Settings {
     }
 }
 
-/// Returns the startup parameters of a default machine: it runs ringwright without knet, with the quorum options and timing of `settings`.
+/// Returns the startup parameters of a default machine: it runs ringwright without knet, with the
+/// quorum options and timing of `settings`.
 fn default_boot(settings: &Settings, me: NodeId) -> Boot {
     let entry = |id: u32| NodeEntry {
         name: format!("node{id}"),
@@ -160,13 +162,15 @@ fn default_boot(settings: &Settings, me: NodeId) -> Boot {
     }
 }
 
-/// Returns the address of a default machine. Node 1 has 192.168.56.2, as in the bug report of the `master1` scenario.
+/// Returns the address of a default machine. Node 1 has 192.168.56.2, as in the bug report of the
+/// `master1` scenario.
 fn default_address(node: NodeId) -> IpAddr {
     let [_, _, high, low] = (node.0 + 1).to_be_bytes();
     Ipv4Addr::new(192, 168, 56_u8.wrapping_add(high), low).into()
 }
 
-/// Decides what happens when a daemon starts and looks for its own address. Without `machine`, it is a default machine.
+/// Decides what happens when a daemon starts and looks for its own address. Without `machine`, it
+/// is a default machine.
 pub fn start(
     settings: &Settings,
     id: NodeId,

@@ -1,7 +1,7 @@
 //! The machines of a cluster, each with its own corosync.conf, addresses, key and cluster software.
 //!
-//! A [`Setup`] is part of the [`Settings`](crate::Settings). Scenarios use it to simulate clusters whose files differ, or that run the
-//! model of corosync.
+//! A [`Setup`] is part of the [`Settings`](crate::Settings). Scenarios use it to simulate clusters
+//! whose files differ, or that run the model of corosync.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -36,11 +36,13 @@ pub struct Machine {
     pub hostname: String,
     /// The addresses of its interface to the shared network.
     pub addresses: Vec<IpAddr>,
-    /// Addresses of other interfaces that don't reach the other machines, such as 10.0.2.15 behind NAT.
+    /// Addresses of other interfaces that don't reach the other machines, such as 10.0.2.15 behind
+    /// NAT.
     pub other_addresses: Vec<IpAddr>,
     /// The machine's name resolution, like `/etc/hosts`: the addresses for each host name.
     pub hosts: BTreeMap<String, Vec<IpAddr>>,
-    /// Identifies the machine's authentication key: equal numbers are equal keys. `None` if it has no key file.
+    /// Identifies the machine's authentication key: equal numbers are equal keys. `None` if it has
+    /// no key file.
     pub key: Option<u32>,
     /// The implementation that it runs.
     pub implementation: Implementation,
@@ -65,7 +67,8 @@ impl Machine {
         self.read().1
     }
 
-    /// Parses its corosync.conf. Each thread caches recent files, as a sweep starts thousands of machines with the same few.
+    /// Parses its corosync.conf. Each thread caches recent files, as a sweep starts thousands of
+    /// machines with the same few.
     fn read(&self) -> (Config, Option<Config>) {
         thread_local! {
             static CACHE: RefCell<VecDeque<CachedFile>> = const { RefCell::new(VecDeque::new()) };
@@ -93,7 +96,8 @@ impl Machine {
         })
     }
 
-    /// Applies a command that replaces the machine's key, software or corosync.conf. Other commands are ignored.
+    /// Applies a command that replaces the machine's key, software or corosync.conf. Other commands
+    /// are ignored.
     ///
     /// # Panics
     ///
@@ -112,7 +116,8 @@ impl Machine {
     }
 }
 
-/// All machines of a cluster. A machine is identified by a number, which is its node's id unless its file says otherwise.
+/// All machines of a cluster. A machine is identified by a number, which is its node's id unless
+/// its file says otherwise.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Setup {
     /// The machines.
@@ -140,8 +145,9 @@ pub enum SetupError {
 }
 
 impl Setup {
-    /// Creates the machines described by a corosync.conf: one per node, with that node's address on its interface, the same file,
-    /// the same key and `implementation`. Names get their addresses from `hosts`, or made-up ones if they aren't listed.
+    /// Creates the machines described by a corosync.conf: one per node, with that node's address on
+    /// its interface, the same file, the same key and `implementation`. Names get their addresses
+    /// from `hosts`, or made-up ones if they aren't listed.
     ///
     /// The file isn't validated here; a daemon may refuse to start with it.
     pub fn from_conf(
@@ -246,8 +252,9 @@ fn parse_and_resolve(text: &str, hosts: &mut BTreeMap<String, Vec<IpAddr>>) -> C
     config
 }
 
-/// Makes up an address for each unknown host name, from the node's position in the nodelist. The addresses are in the ranges reserved for
-/// benchmarks: `2001:2::/48` if the other addresses are IPv6 or `ip_version` requests it, else 198.18.0.0/15.
+/// Makes up an address for each unknown host name, from the node's position in the nodelist. The
+/// addresses are in the ranges reserved for benchmarks: `2001:2::/48` if the other addresses are
+/// IPv6 or `ip_version` requests it, else 198.18.0.0/15.
 fn invent_addresses(config: &Config, hosts: &mut BTreeMap<String, Vec<IpAddr>>) {
     let written = config.nodes.iter().filter_map(|node| node.address);
     let v6 = match written.map(|address| address.is_ipv6()).next() {
@@ -277,7 +284,8 @@ fn invent_addresses(config: &Config, hosts: &mut BTreeMap<String, Vec<IpAddr>>) 
     }
 }
 
-/// Returns true if the text is neither an address nor an address with a typo, such as `s192.168.56.4`.
+/// Returns true if the text is neither an address nor an address with a typo, such as
+/// `s192.168.56.4`.
 fn is_name(text: &str) -> bool {
     let last = text.rsplit('.').next().unwrap_or(text);
     text.parse::<IpAddr>().is_err() && last.bytes().any(|byte| byte.is_ascii_alphabetic())

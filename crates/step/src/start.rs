@@ -1,6 +1,8 @@
-//! Decides what happens when a daemon is started on a machine: whether it runs, waits for its address, or exits.
+//! Decides what happens when a daemon is started on a machine: whether it runs, waits for its
+//! address, or exits.
 //!
-//! The outcome depends on the machine's corosync.conf, its interface and its [`Implementation`]. Both engines call this at each start.
+//! The outcome depends on the machine's corosync.conf, its interface and its [`Implementation`].
+//! Both engines call this at each start.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -37,7 +39,8 @@ impl Boot {
 pub enum Start {
     /// The daemon runs normally.
     Runs(Box<Boot>),
-    /// The daemon is bound to 127.0.0.1 and receives nothing until it finds its interface. Only corosync 2.x does this.
+    /// The daemon is bound to 127.0.0.1 and receives nothing until it finds its interface. Only
+    /// corosync 2.x does this.
     RunsOnLoopback(Box<Boot>),
     /// The daemon waits for its address to appear.
     Waits,
@@ -101,13 +104,15 @@ fn present_addresses(machine: &Machine, interface: &Interface) -> Vec<IpAddr> {
         .collect()
 }
 
-/// Returns true if the interface with this address is up. Interfaces outside the cluster's network are always up.
+/// Returns true if the interface with this address is up. Interfaces outside the cluster's network
+/// are always up.
 fn is_up(machine: &Machine, interface: &Interface, address: IpAddr) -> bool {
     interface.is_up() || machine.other_addresses.contains(&address)
 }
 
-/// Returns the id of this machine's entry in the nodelist. corosync picks the entry whose address is currently on the machine; with knet,
-/// it also matches the host name. ringwright matches the host name too, and an address that hasn't appeared yet.
+/// Returns the id of this machine's entry in the nodelist. corosync picks the entry whose address
+/// is currently on the machine; with knet, it also matches the host name. ringwright matches the
+/// host name too, and an address that hasn't appeared yet.
 fn own_entry(machine: &Machine, config: &Config, assigned: &[IpAddr]) -> Option<NodeId> {
     let by_address = |addresses: &[IpAddr]| {
         let is_here = |address: &IpAddr| addresses.contains(address);
@@ -131,7 +136,8 @@ fn own_entry(machine: &Machine, config: &Config, assigned: &[IpAddr]) -> Option<
     }
 }
 
-/// Builds the startup parameters of node `me` from its configuration. Returns `None` if the daemon would refuse to start.
+/// Builds the startup parameters of node `me` from its configuration. Returns `None` if the daemon
+/// would refuse to start.
 fn boot(machine: &Machine, mut config: Config, me: NodeId) -> Option<Boot> {
     let implementation = machine.implementation;
     let keys = implementation.timing_keys(&config.totem.timing_keys);
@@ -259,7 +265,8 @@ fn encrypts(machine: &Machine) -> bool {
     normal_boot(machine).is_some_and(|boot| boot.sockets[0].encryption != Encryption::Plain)
 }
 
-/// Returns how the machine's daemon protects its datagrams. Returns `None` if the daemon needs a key and has none.
+/// Returns how the machine's daemon protects its datagrams. Returns `None` if the daemon needs a
+/// key and has none.
 fn encryption(machine: &Machine, config: &Config) -> Option<Encryption> {
     let off = |key: &str, value: &str| config.cmap.text(&format!("totem.{key}")) == Some(value);
     let encrypted = match machine.implementation {

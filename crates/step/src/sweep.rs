@@ -1,6 +1,7 @@
 //! Runs many seeds of one [`scenario`](crate::scenario), and counts how often each outcome occurs.
 //!
-//! `ringwright sim sweep` and the scenario tests use it. No history is kept, so the number of seeds isn't limited by memory.
+//! `ringwright sim sweep` and the scenario tests use it. No history is kept, so the number of seeds
+//! isn't limited by memory.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,15 +12,16 @@ use crate::scenario::{Case, Run};
 use crate::timeline::Outcome;
 use crate::world::World;
 
-/// The number of runs by outcome. Summaries of parts of a range of seeds can be merged in any order.
+/// The number of runs by outcome. Summaries of parts of a range of seeds can be merged in any
+/// order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     /// The number of runs.
     pub runs: u64,
     /// How often each [observed](Run::seen) outcome occurred.
     pub outcomes: BTreeMap<Outcome, Tally>,
-    /// How often each expectation was unmet or each property violated. The keys omit the times, so that equal failures are counted
-    /// together.
+    /// How often each expectation was unmet or each property violated. The keys omit the times, so
+    /// that equal failures are counted together.
     pub failures: BTreeMap<String, Tally>,
 }
 
@@ -88,7 +90,8 @@ fn tally<K: Ord>(tallies: &mut BTreeMap<K, Tally>, key: K, more: Tally) {
 /// Runs a range of seeds on this thread. `draw` creates the case of a seed, for example
 /// [`Scenario::case`](crate::scenario::Scenario::case).
 ///
-/// Threads that each run a part of the range and [merge](Summary::merge) their summaries get the same result.
+/// Threads that each run a part of the range and [merge](Summary::merge) their summaries get the
+/// same result.
 pub fn run<W: World>(seeds: Range<u64>, draw: impl Fn(u64) -> Case) -> Summary {
     let mut summary = Summary::default();
     for seed in seeds {

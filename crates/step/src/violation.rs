@@ -1,5 +1,5 @@
-//! The signature of a checker, and the [`Violation`] that it returns. The checkers themselves are in [`check`](crate::check), which
-//! re-exports both.
+//! The signature of a checker, and the [`Violation`] that it returns. The checkers themselves are
+//! in [`check`](crate::check), which re-exports both.
 
 use std::fmt;
 

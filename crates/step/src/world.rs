@@ -1,7 +1,7 @@
 //! The [`World`] trait, which both simulation engines implement.
 //!
-//! Schedules, scenarios and checkers only use this interface, so they run unchanged on [`Step`](crate::Step) and on
-//! `ringwright_sims::Turmoil`.
+//! Schedules, scenarios and checkers only use this interface, so they run unchanged on
+//! [`Step`](crate::Step) and on `ringwright_sims::Turmoil`.
 
 use ringwright_node::unstable::Stack;
 use ringwright_totem::ring::PhaseName;
@@ -12,8 +12,8 @@ use crate::host::Losses;
 use crate::script::ScriptCommand;
 use crate::settings::Settings;
 
-/// A simulated cluster in virtual time. Two worlds with the same settings, given the same commands at the same times, have
-/// the same [`History::digest`].
+/// A simulated cluster in virtual time. Two worlds with the same settings, given the same commands
+/// at the same times, have the same [`History::digest`].
 pub trait World {
     /// The engine's name on command lines.
     const NAME: &'static str;
@@ -24,15 +24,16 @@ pub trait World {
     /// Returns the virtual time.
     fn now(&self) -> Instant;
 
-    /// Applies a command to the cluster now. A command that makes no sense at the moment, such as a crash of a node that isn't running,
-    /// does nothing.
+    /// Applies a command to the cluster now. A command that makes no sense at the moment, such as a
+    /// crash of a node that isn't running, does nothing.
     fn apply(&mut self, command: &ScriptCommand);
 
-    /// Asks a node's resource manager to replace the whole configuration with this XML. Nothing happens if the manager refuses, for example
-    /// because it has no quorum.
+    /// Asks a node's resource manager to replace the whole configuration with this XML. Nothing
+    /// happens if the manager refuses, for example because it has no quorum.
     fn configure(&mut self, node: NodeId, cib: &str);
 
-    /// Advances to the next event, but no further than `limit`. Returns false once `limit` is reached.
+    /// Advances to the next event, but no further than `limit`. Returns false once `limit` is
+    /// reached.
     fn step(&mut self, limit: Instant) -> bool;
 
     /// Returns the status of a node; `None` if it isn't running.
@@ -54,7 +55,8 @@ pub struct Status {
     pub ring_id: RingId,
     /// The members of the installed ring, ascending.
     pub members: Vec<NodeId>,
-    /// True once the services (process groups, quorum) have exchanged their state in the installed ring.
+    /// True once the services (process groups, quorum) have exchanged their state in the installed
+    /// ring.
     pub synchronised: bool,
     /// True if the node considers itself quorate.
     pub quorate: bool,

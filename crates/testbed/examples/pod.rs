@@ -1,4 +1,5 @@
-//! The program with an embedded node that `tests/lab/containers.rs` runs: `pod ID DIRECTORY ADDRESS,ADDRESS,… [LISTEN]`.
+//! The program with an embedded node that `tests/lab/containers.rs` runs:
+//! `pod ID DIRECTORY ADDRESS,ADDRESS,… [LISTEN]`.
 //!
 //! It prints its log, and a line when all three nodes are present and when it leads.
 
@@ -27,7 +28,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     loop {
         let guard = leadership.elected().await?;
         println!("pod: leads");
-        // The preloaded library `sleeping_clock.c` moves the clocks as a suspension does, from the moment at which this file exists.
+        // The preloaded library `sleeping_clock.c` moves the clocks as a suspension does, from the
+        // moment at which this file exists.
         if let Some(marker) = std::env::var_os("SLEPT") {
             std::fs::write(marker, "")?;
             println!(

@@ -1,7 +1,8 @@
-//! Runs a test in network namespaces of its own, so that it can change addresses and routes without affecting the machine.
+//! Runs a test in network namespaces of its own, so that it can change addresses and routes without
+//! affecting the machine.
 //!
-//! The test starts itself again through [`inside`], and can then create other hosts and a switch around itself. This needs root, `unshare`
-//! and `ip`.
+//! The test starts itself again through [`inside`], and can then create other hosts and a switch
+//! around itself. This needs root, `unshare` and `ip`.
 #![expect(clippy::new_without_default, reason = "each starts a process")]
 
 use std::cell::Cell;
@@ -12,12 +13,14 @@ use std::process::{Child, Command, Stdio};
 /// Set in the copy of this program that runs inside the namespace.
 const INSIDE: &str = "RINGWRIGHT_NETNS";
 
-/// Runs the test with this full name again in new network, mount and process namespaces. Returns true inside that run.
+/// Runs the test with this full name again in new network, mount and process namespaces. Returns
+/// true inside that run.
 pub fn inside(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
     }
-    // The mount namespace makes /sys show the new network namespace; remaining processes end with the test.
+    // The mount namespace makes /sys show the new network namespace; remaining processes end with
+    // the test.
     let unshare = ["--net", "--mount", "--pid", "--fork", "--mount-proc", "--"];
     let mut again = Command::new("unshare");
     // The shell is the namespace's first process, and reaps orphans.
@@ -43,8 +46,8 @@ fn run_again(mut again: Command, test: &str) -> bool {
     false
 }
 
-/// A script that starts systemd as the first process of new namespaces. That systemd only knows the units in its own `/run`, and can't
-/// change anything else on this machine.
+/// A script that starts systemd as the first process of new namespaces. That systemd only knows the
+/// units in its own `/run`, and can't change anything else on this machine.
 const SYSTEMD: &str = r"
 mount --bind -o ro /proc/sys /proc/sys
 umount -R /sys/fs/cgroup
@@ -64,7 +67,8 @@ exec setpriv --bounding-set -sys_module,-sys_time,-sys_boot env -i container=tes
   SYSTEMD_GENERATOR_PATH=/nonexistent /lib/systemd/systemd --unit basic.target --default-standard-output null >/dev/null 2>&1
 ";
 
-/// Like [`inside`], with a real systemd as the first process. Units belong in `/run/systemd/system`; all else is read-only.
+/// Like [`inside`], with a real systemd as the first process. Units belong in
+/// `/run/systemd/system`; all else is read-only.
 pub fn under_systemd(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
@@ -158,8 +162,8 @@ impl PeerHost {
         Self { process }
     }
 
-    /// Creates a host at the other end of a cable, from `eth0` here to `eth0` there. Both interfaces are up, with 10.0.0.1/24
-    /// here and 10.0.0.2/24 there.
+    /// Creates a host at the other end of a cable, from `eth0` here to `eth0` there. Both
+    /// interfaces are up, with 10.0.0.1/24 here and 10.0.0.2/24 there.
     pub fn beyond_eth0() -> Self {
         let host = Self::new();
         let pid = host.process.id();

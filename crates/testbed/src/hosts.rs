@@ -1,7 +1,8 @@
 //! Virtual hosts on this machine, on which cluster software runs unmodified.
 //!
-//! Each host is a set of Linux namespaces, and all are connected to a bridge in a further namespace, the hub. This module creates them,
-//! runs commands on them, and injects network faults. `Lab`, the benchmarks and the program `hosts` build on it.
+//! Each host is a set of Linux namespaces, and all are connected to a bridge in a further
+//! namespace, the hub. This module creates them, runs commands on them, and injects network faults.
+//! `Lab`, the benchmarks and the program `hosts` build on it.
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -17,11 +18,13 @@ use nix::unistd::Pid;
 
 use crate::programs::search_path;
 
-/// The host number of the hub, which acts as the switch. It has the bridge `br0`, and only a network namespace of its own.
+/// The host number of the hub, which acts as the switch. It has the bridge `br0`, and only a
+/// network namespace of its own.
 pub const HUB: usize = 0;
 
-/// A host's first process. It mounts the host's directories where cluster software expects them, and then reaps orphans. It stays in the
-/// hub's network, so it survives when all processes in the host's network are killed.
+/// A host's first process. It mounts the host's directories where cluster software expects them,
+/// and then reaps orphans. It stays in the hub's network, so it survives when all processes in the
+/// host's network are killed.
 const INIT: &str = r#"
 cd "$0"
 mkdir -p etc run/crm varlib pcmk/cib pcmk/blackbox pcmk/pengine pcmk/cores shm log/corosync log/crmsh log/pacemaker
@@ -37,10 +40,12 @@ echo ready
 exec sh -c 'while :; do sleep 1000000; done' >/dev/null 2>&1
 "#;
 
-/// A set of hosts on one bridge. Each has its own network, processes and mounts, so a program that kills by name stays on its host.
+/// A set of hosts on one bridge. Each has its own network, processes and mounts, so a program that
+/// kills by name stays on its host.
 ///
-/// Sets are isolated from each other, and may use the same addresses. All their state is in the kernel and in files, so several processes
-/// can work on one set. It needs root and iproute2, and iptables to drop packets.
+/// Sets are isolated from each other, and may use the same addresses. All their state is in the
+/// kernel and in files, so several processes can work on one set. It needs root and iproute2, and
+/// iptables to drop packets.
 #[derive(Debug)]
 pub struct NamespaceHosts {
     /// The set's name, which is the prefix of its namespaces' names.
@@ -64,7 +69,8 @@ pub fn address(host: usize) -> String {
 }
 
 impl NamespaceHosts {
-    /// Returns the set with this name, whether it is up or not. Its files are in `LAB_DIR`, or else in the temporary directory.
+    /// Returns the set with this name, whether it is up or not. Its files are in `LAB_DIR`, or else
+    /// in the temporary directory.
     pub fn named(name: &str) -> Self {
         let parent = env::var_os("LAB_DIR").map_or_else(env::temp_dir, PathBuf::from);
         Self {
@@ -143,8 +149,8 @@ impl NamespaceHosts {
         checked_output("ip", &["netns", "del", &self.namespace(host)]);
     }
 
-    /// Gives a host an interface with this address and prefix length, on a bridge of the hub. The port of `eth0` is `p` and the host's
-    /// number; any other has `q`.
+    /// Gives a host an interface with this address and prefix length, on a bridge of the hub. The
+    /// port of `eth0` is `p` and the host's number; any other has `q`.
     pub fn plug(&self, host: usize, interface: &str, address: &str, bridge: &str) {
         let port = format!("{}{host}", if interface == "eth0" { 'p' } else { 'q' });
         self.ip(
@@ -182,7 +188,8 @@ impl NamespaceHosts {
             .unwrap_or_else(|| panic!("host {host} of {} is off", self.name))
     }
 
-    /// Replaces a host's corosync.conf atomically, as its daemon may still be reading it for an earlier reload.
+    /// Replaces a host's corosync.conf atomically, as its daemon may still be reading it for an
+    /// earlier reload.
     pub fn configure(&self, host: usize, text: &str) {
         let file = self.dir(host).join("etc/corosync.conf");
         let new = file.with_extension("new");
@@ -190,7 +197,8 @@ impl NamespaceHosts {
         written.unwrap_or_else(|e| panic!("{}: {e}", file.display()));
     }
 
-    /// Calls a function on a thread that is on a host: its sockets and child processes are there. It can't start threads or use `/proc/self`.
+    /// Calls a function on a thread that is on a host: its sockets and child processes are there.
+    /// It can't start threads or use `/proc/self`.
     pub fn within<T: Send>(&self, host: usize, work: impl FnOnce() -> T + Send) -> T {
         let mut paths = vec![format!("/run/netns/{}", self.namespace(host))];
         if host != HUB {
@@ -242,7 +250,8 @@ impl NamespaceHosts {
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// Starts a command in the background under a name. Its output replaces that of the last one with this name.
+    /// Starts a command in the background under a name. Its output replaces that of the last one
+    /// with this name.
     pub fn launch(&self, host: usize, name: &str, words: &[&str]) {
         let log = self.log_file(host, name);
         let child = self.spawn(
@@ -273,10 +282,12 @@ impl NamespaceHosts {
         String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned()
     }
 
-    /// Returns the id that the command with this name has on this machine; `None` once it has ended.
+    /// Returns the id that the command with this name has on this machine; `None` once it has
+    /// ended.
     pub fn process(&self, host: usize, name: &str) -> Option<Pid> {
         let id = fs::read_to_string(self.dir(host).join(format!("{name}.pid"))).ok()?;
-        // Process ids are reused, so check that the process is in one of this set's networks. A process that has ended has no network.
+        // Process ids are reused, so check that the process is in one of this set's networks. A
+        // process that has ended has no network.
         let network = |path: String| {
             fs::metadata(path)
                 .ok()
@@ -302,7 +313,8 @@ impl NamespaceHosts {
             .into()
     }
 
-    /// Sends a signal such as `STOP` to the command with this name. Returns false if the command has ended.
+    /// Sends a signal such as `STOP` to the command with this name. Returns false if the command
+    /// has ended.
     pub fn send(&self, host: usize, name: &str, signal: &str) -> bool {
         let signal: Signal = format!("SIG{signal}").parse().unwrap();
         self.process(host, name)
@@ -340,7 +352,8 @@ impl NamespaceHosts {
         }
     }
 
-    /// Runs `ip` in a host's network, with arguments that are separated by single spaces. Returns its output.
+    /// Runs `ip` in a host's network, with arguments that are separated by single spaces. Returns
+    /// its output.
     pub fn ip(&self, host: usize, arguments: &str) -> String {
         let namespace = self.namespace(host);
         checked_output(
@@ -356,7 +369,8 @@ impl NamespaceHosts {
     pub fn sent(&self) -> Sent {
         let table = self.within(HUB, || fs::read_to_string("/proc/thread-self/net/dev"));
         let mut sent = Sent::default();
-        // The table's first two columns count what a bridge port receives, which is what its host sends.
+        // The table's first two columns count what a bridge port receives, which is what its host
+        // sends.
         for line in table
             .unwrap()
             .lines()
@@ -395,8 +409,9 @@ impl NamespaceHosts {
         );
     }
 
-    /// Lets a host's packets pass a queue with a rate in kbit/s and a length in bytes: the packets that the host sends if
-    /// `is_outbound`, and otherwise the packets that the host receives. `None` removes the queue, if there is one.
+    /// Lets a host's packets pass a queue with a rate in kbit/s and a length in bytes: the packets
+    /// that the host sends if `is_outbound`, and otherwise the packets that the host receives.
+    /// `None` removes the queue, if there is one.
     pub fn queue(&self, host: usize, is_outbound: bool, size: Option<(u32, u32)>) {
         let (place, device) = if is_outbound {
             (host, "eth0".into())
@@ -433,7 +448,8 @@ fn checked_output(program: &str, arguments: &[&str]) -> String {
     let output = Command::new(program)
         .args(arguments)
         .stdin(Stdio::null())
-        // With its own process group, the command isn't killed by a second Ctrl-C while it removes a host.
+        // With its own process group, the command isn't killed by a second Ctrl-C while it removes
+        // a host.
         .process_group(0)
         .output();
     let output = output.unwrap_or_else(|e| panic!("{program}: {e}"));

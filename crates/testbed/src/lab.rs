@@ -1,7 +1,7 @@
 //! A test cluster of real daemons, in which each host runs either ringwright or corosync.
 //!
-//! It adds a corosync.conf, the daemons, and waits for rings and quorum to the hosts of the module `hosts`. The interoperability tests in
-//! `tests/lab` use it.
+//! It adds a corosync.conf, the daemons, and waits for rings and quorum to the hosts of the module
+//! `hosts`. The interoperability tests in `tests/lab` use it.
 
 use std::fmt::Write as _;
 use std::ops::{Deref, RangeInclusive};
@@ -34,7 +34,8 @@ impl Kind {
     }
 }
 
-/// A lab of hosts 1 to n; host i has nodeid i and the address 192.168.56.(i + 1). It has the methods of its [`NamespaceHosts`] too.
+/// A lab of hosts 1 to n; host i has nodeid i and the address 192.168.56.(i + 1). It has the
+/// methods of its [`NamespaceHosts`] too.
 #[derive(Debug)]
 pub struct Lab {
     /// The hosts.
@@ -44,7 +45,8 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Creates hosts with these daemons (`"CCR"`), configured but not started. No other test may use the same name.
+    /// Creates hosts with these daemons (`"CCR"`), configured but not started. No other test may
+    /// use the same name.
     pub fn up(name: &str, kinds: &str) -> Self {
         let lab = Self {
             hosts: NamespaceHosts::named(&format!("rw{name}")),

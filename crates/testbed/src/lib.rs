@@ -1,6 +1,7 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Real hosts and daemons for tests and measurements. Everything here panics if it fails, as a test does.
+//! Real hosts and daemons for tests and measurements. Everything here panics if it fails, as a test
+//! does.
 //!
 //! | to test | use | root |
 //! |---|---|---|

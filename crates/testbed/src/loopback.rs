@@ -1,6 +1,7 @@
 //! Runs real ringwright daemons on loopback addresses, for tests that don't have root.
 //!
-//! The daemons share the machine's network, so no network faults are possible. Tests of the daemon and its commands use it.
+//! The daemons share the machine's network, so no network faults are possible. Tests of the daemon
+//! and its commands use it.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write};
@@ -17,8 +18,8 @@ use tempfile::TempDir;
 
 use crate::programs::program;
 
-/// A test cluster's directory, and addresses that no other test uses. In the directory, node N has `stateN` and `runN`, and all nodes log
-/// to `log`.
+/// A test cluster's directory, and addresses that no other test uses. In the directory, node N has
+/// `stateN` and `runN`, and all nodes log to `log`.
 #[derive(Debug)]
 pub struct Loopback {
     /// Holds the configuration, state, sockets and log.
@@ -39,7 +40,8 @@ pub struct Daemon {
 }
 
 impl Loopback {
-    /// Writes a corosync.conf with nodes 1 to `count`, and with these lines in `totem` and `quorum`.
+    /// Writes a corosync.conf with nodes 1 to `count`, and with these lines in `totem` and
+    /// `quorum`.
     pub fn new(count: u32, totem: &str, quorum: &str) -> Self {
         // The addresses belong to this process, and the port to this cluster.
         static PORT: AtomicU16 = AtomicU16::new(15_405);
@@ -91,7 +93,8 @@ impl Loopback {
         format!("127.{}.{low}.{node}", high % 250 + 1)
     }
 
-    /// Returns the command that runs a node from a file. It starts with a low soft limit on open files, as a service does under systemd.
+    /// Returns the command that runs a node from a file. It starts with a low soft limit on open
+    /// files, as a service does under systemd.
     pub fn command(&self, conf: &Path, node: u32) -> Command {
         let mut command = Command::new("sh");
         command
@@ -203,7 +206,8 @@ impl Daemon {
         kill(Pid::from_raw(self.id().cast_signed()), signal).unwrap();
     }
 
-    /// Ends it with a signal. Returns its exit status, and what it has logged since its start was awaited.
+    /// Ends it with a signal. Returns its exit status, and what it has logged since its start was
+    /// awaited.
     pub fn end(mut self, signal: &str) -> (Option<i32>, String) {
         self.signal(signal);
         let status = self.child.wait().unwrap().code();

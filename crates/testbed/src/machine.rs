@@ -1,4 +1,5 @@
-//! Helpers for benchmarks that create hosts: a check that this machine can run them, and a flag for stopping cleanly after Ctrl-C.
+//! Helpers for benchmarks that create hosts: a check that this machine can run them, and a flag for
+//! stopping cleanly after Ctrl-C.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -40,7 +41,8 @@ pub fn check_machine(neighbours: usize) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns a flag that Ctrl-C, `kill` and the loss of the terminal set, so that the hosts can be removed before the program exits.
+/// Returns a flag that Ctrl-C, `kill` and the loss of the terminal set, so that the hosts can be
+/// removed before the program exits.
 pub fn stop_on_interrupt() -> &'static AtomicBool {
     static STOP: AtomicBool = AtomicBool::new(false);
     std::thread::spawn(|| {

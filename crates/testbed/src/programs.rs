@@ -1,13 +1,14 @@
 //! Finds the programs under test.
 //!
-//! By default they are the ones that cargo built together with the running test. The environment variable `RINGWRIGHT` can name a
-//! `ringwright` in another directory instead.
+//! By default they are the ones that cargo built together with the running test. The environment
+//! variable `RINGWRIGHT` can name a `ringwright` in another directory instead.
 
 use std::env;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-/// Returns the directory of the program in `RINGWRIGHT`, or else the one that cargo has built this test for.
+/// Returns the directory of the program in `RINGWRIGHT`, or else the one that cargo has built this
+/// test for.
 fn directory() -> PathBuf {
     let mut path =
         env::var_os("RINGWRIGHT").map_or_else(|| env::current_exe().unwrap(), PathBuf::from);

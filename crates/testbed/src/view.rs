@@ -1,4 +1,5 @@
-//! Parses the output of `corosync-quorumtool -s`, and of `ringwright quorum`, which has the same format.
+//! Parses the output of `corosync-quorumtool -s`, and of `ringwright quorum`, which has the same
+//! format.
 //!
 //! `Lab` uses it to compare what the nodes of a mixed cluster believe.
 

@@ -1,7 +1,8 @@
-//! The typed values of corosync's configuration map (cmap), the key-value store that `corosync-cmapctl` shows.
+//! The typed values of corosync's configuration map (cmap), the key-value store that
+//! `corosync-cmapctl` shows.
 //!
-//! The map itself is in the crate `ringwright-node`. The value type is here because the parser of corosync.conf and the client protocol
-//! need it too.
+//! The map itself is in the crate `ringwright-node`. The value type is here because the parser of
+//! corosync.conf and the client protocol need it too.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -20,9 +21,11 @@ pub enum Value {
     U32(u32),
     /// A signed integer of 32 bits.
     I32(i32),
-    /// An unsigned integer of 64 bits. A negative number in corosync.conf wraps around, as in corosync.
+    /// An unsigned integer of 64 bits. A negative number in corosync.conf wraps around, as in
+    /// corosync.
     U64(u64),
-    /// A signed integer of 8 bits. Only clients set values of this type and the following types; corosync.conf has none.
+    /// A signed integer of 8 bits. Only clients set values of this type and the following types;
+    /// corosync.conf has none.
     I8(i8),
     /// A signed integer of 16 bits.
     I16(i16),

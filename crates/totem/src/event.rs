@@ -1,6 +1,8 @@
-//! The events that the ring protocol reports: changes of phase and membership, and frames that it has dropped.
+//! The events that the ring protocol reports: changes of phase and membership, and frames that it
+//! has dropped.
 //!
-//! The engine passes these events on to its caller, which logs them. Their `Display` text is what an operator reads in the daemon's log.
+//! The engine passes these events on to its caller, which logs them. Their `Display` text is what
+//! an operator reads in the daemon's log.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,17 +12,20 @@ use crate::timing::mode::Mode;
 use crate::wire::Malformed;
 use crate::{NodeId, RingId};
 
-/// A configuration in the sense of extended virtual synchrony: a set of members that all deliver the same messages.
+/// A configuration in the sense of extended virtual synchrony: a set of members that all deliver
+/// the same messages.
 ///
-/// Each change of the ring reports two configurations. The transitional configuration has the members that come from the old ring together.
-/// The regular configuration then has all members of the new ring.
+/// Each change of the ring reports two configurations. The transitional configuration has the
+/// members that come from the old ring together. The regular configuration then has all members of
+/// the new ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Configuration {
     /// The ring. For a transitional configuration, this is the ring that is about to be installed.
     pub ring_id: RingId,
     /// The members, ascending.
     pub members: Vec<NodeId>,
-    /// Members that were not in the previous ring or come from another one; empty in a transitional configuration.
+    /// Members that were not in the previous ring or come from another one; empty in a transitional
+    /// configuration.
     pub joined: Vec<NodeId>,
     /// Members of the previous ring that are not in the new one; empty in a regular configuration.
     pub left: Vec<NodeId>,
@@ -83,7 +88,8 @@ pub enum GatherReason {
     JoinInRecovery,
     /// 15: startup.
     InterfaceUp,
-    /// 16: a member's host refuses datagrams (ICMP port unreachable), so the member's process has probably ended.
+    /// 16: a member's host refuses datagrams (ICMP port unreachable), so the member's process has
+    /// probably ended.
     Refused(NodeId),
     /// 17: the local address or carrier is gone.
     Unplugged,
@@ -172,13 +178,16 @@ pub enum Event {
     Recovery(RingId),
     /// The ring is installed.
     Operational(RingId),
-    /// A token arrived this long after the previous token: later than `token_warning` allows, but before the timeout.
+    /// A token arrived this long after the previous token: later than `token_warning` allows, but
+    /// before the timeout.
     TokenLate(Duration),
     /// A datagram that is not a frame was dropped.
     Malformed(Malformed),
-    /// A frame from this node was dropped because the node isn't in the nodelist, or a peer has proposed such a node for the ring.
+    /// A frame from this node was dropped because the node isn't in the nodelist, or a peer has
+    /// proposed such a node for the ring.
     Unlisted(NodeId),
-    /// A frame was dropped because it had a value that no correct peer can send. The text names the value.
+    /// A frame was dropped because it had a value that no correct peer can send. The text names the
+    /// value.
     Implausible(&'static str),
     /// A retransmission of messages was requested.
     RetransmitRequested {
@@ -191,8 +200,9 @@ pub enum Event {
     FailedToReceive,
     /// A member left gracefully.
     Left(NodeId),
-    /// This node is alive and tries to join, but the ring was formed without it, because the node and some member don't hear each other.
-    /// Its next attempt is accepted after a quarantine of at most `token` + `consensus`.
+    /// This node is alive and tries to join, but the ring was formed without it, because the node
+    /// and some member don't hear each other. Its next attempt is accepted after a quarantine of at
+    /// most `token` + `consensus`.
     CannotJoin(NodeId),
     /// This node of a fast ring misses most members, and only hears these nodes, including itself.
     /// The report stands until [`Event::MembersHeard`] or the next ring.
@@ -204,9 +214,11 @@ pub enum Event {
     /// A node that was excluded has returned, and had only been stalled for this long. For up to
     /// three minutes, the failure detector waits long enough that a similar stall changes no ring.
     Stalled(NodeId, Duration),
-    /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering restarts from this value.
+    /// The ring sequence was above [`RING_SEQ_MAX`](crate::ring::RING_SEQ_MAX): ring numbering
+    /// restarts from this value.
     Renumbered(u64),
-    /// The failure detector uses this mode from now on. The duration is the longest pause of a host that doesn't get its node excluded.
+    /// The failure detector uses this mode from now on. The duration is the longest pause of a host
+    /// that doesn't get its node excluded.
     Mode(Mode, Duration),
 }
 

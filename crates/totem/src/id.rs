@@ -1,11 +1,13 @@
-//! The identifiers of nodes and rings, in corosync's format. Every layer of the stack and the wire format use them.
+//! The identifiers of nodes and rings, in corosync's format. Every layer of the stack and the wire
+//! format use them.
 
 use core::fmt;
 
 #[doc(inline)]
 pub use ringwright_map::NodeId;
 
-/// A ring id: the representative (the lowest member) and a sequence number that grows by 4 with each ring.
+/// A ring id: the representative (the lowest member) and a sequence number that grows by 4 with
+/// each ring.
 ///
 /// Printed as in corosync, `1.d`, with both parts in hexadecimal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]

@@ -1,11 +1,11 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Totem single-ring membership and total order, service synchronisation, process groups and votequorum, wire-compatible with
-//! corosync 3.1. Sans-IO: no clocks, sockets or threads.
+//! Totem single-ring membership and total order, service synchronisation, process groups and
+//! votequorum, wire-compatible with corosync 3.1. Sans-IO: no clocks, sockets or threads.
 //!
-//! [`Engine`] is a state machine driven by timed inputs: pass datagrams, timeouts and commands to [`Engine::handle_input`], carry
-//! out the outputs of [`Engine::poll_output`] in order, and call again at [`Engine::poll_timeout`]. The same seed and inputs
-//! always give the same outputs.
+//! [`Engine`] is a state machine driven by timed inputs: pass datagrams, timeouts and commands to
+//! [`Engine::handle_input`], carry out the outputs of [`Engine::poll_output`] in order, and call
+//! again at [`Engine::poll_timeout`]. The same seed and inputs always give the same outputs.
 //!
 //! Two nodes connected by a loop, and a message that both deliver:
 //!

@@ -1,7 +1,8 @@
 //! Totem's two membership lists, which a node sends in each JOIN message.
 //!
-//! The join list has every node that this node knows of, and the failed list has the nodes that it wants to leave out. Their difference is
-//! the set of candidates for the next ring. The gather phase ends when all candidates have sent equal lists.
+//! The join list has every node that this node knows of, and the failed list has the nodes that it
+//! wants to leave out. Their difference is the set of candidates for the next ring. The gather
+//! phase ends when all candidates have sent equal lists.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -12,7 +13,8 @@ use crate::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Lists {
-    /// The join list (corosync's `proc_list`): all nodes that are considered for the next ring, including the failed nodes.
+    /// The join list (corosync's `proc_list`): all nodes that are considered for the next ring,
+    /// including the failed nodes.
     proc: Vec<NodeId>,
     /// The failed list: the nodes that the next ring is to be formed without.
     failed: Vec<NodeId>,
@@ -108,7 +110,8 @@ impl Lists {
         *ascending(proc) == *self.proc && *ascending(failed) == *self.failed
     }
 
-    /// Returns the lists for a LEAVE, in which `node` is not a candidate and comes last in the failed list.
+    /// Returns the lists for a LEAVE, in which `node` is not a candidate and comes last in the
+    /// failed list.
     pub(crate) fn leave_lists(&self, node: NodeId) -> (Vec<NodeId>, Vec<NodeId>) {
         let others = |list: &[NodeId]| {
             list.iter()

@@ -1,5 +1,5 @@
-//! The protocol's notion of time. The protocol reads no clock: its caller passes an [`Instant`] with each input, so a simulation can run in
-//! virtual time.
+//! The protocol's notion of time. The protocol reads no clock: its caller passes an [`Instant`]
+//! with each input, so a simulation can run in virtual time.
 
 use core::fmt;
 use core::ops::{Add, Sub};

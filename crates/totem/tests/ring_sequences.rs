@@ -67,7 +67,8 @@ fn commit_token_with_forged_sequence_is_dropped() {
     assert!(c.stored.iter().all(|seq| *seq < 10_000), "{:?}", c.stored);
 }
 
-/// After years of absence, in an old cluster, or with the state of another one, whichever node is the representative.
+/// After years of absence, in an old cluster, or with the state of another one, whichever node is
+/// the representative.
 #[test]
 fn nodes_with_distant_sequences_merge() {
     let old = (1 << 62) + 12;

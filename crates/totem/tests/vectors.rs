@@ -44,8 +44,9 @@ pub(crate) fn prefixes(bytes: &Bytes) -> impl Iterator<Item = Bytes> {
     (0..bytes.len()).map(|len| bytes.slice(..len))
 }
 
-/// Returns mutations at every offset: the byte inverted, its lowest bit flipped, and 1, 2 and 4 bytes set to 0, to the largest
-/// unsigned and to the largest signed number. This covers every length field.
+/// Returns mutations at every offset: the byte inverted, its lowest bit flipped, and 1, 2 and 4
+/// bytes set to 0, to the largest unsigned and to the largest signed number. This covers every
+/// length field.
 pub(crate) fn mutations(bytes: &Bytes) -> impl Iterator<Item = Bytes> {
     let spoil = |at: usize, with: &dyn Fn(&mut [u8])| {
         let mut copy = bytes.to_vec();

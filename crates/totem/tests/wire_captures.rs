@@ -38,8 +38,9 @@ fn be_u16(bytes: &[u8]) -> usize {
     u16::from_be_bytes(bytes[..2].try_into().unwrap()).into()
 }
 
-/// Returns the UDP payloads of a little-endian Ethernet pcap file with their frame numbers, reassembling IPv4 fragments that are
-/// in order, and the number of fragments without a beginning or end.
+/// Returns the UDP payloads of a little-endian Ethernet pcap file with their frame numbers,
+/// reassembling IPv4 fragments that are in order, and the number of fragments without a beginning
+/// or end.
 fn datagrams(pcap: &[u8]) -> (Vec<(usize, Bytes)>, usize) {
     assert_eq!(
         pcap[..4],
@@ -84,7 +85,8 @@ fn datagrams(pcap: &[u8]) -> (Vec<(usize, Bytes)>, usize) {
     (datagrams, lost + unfinished.len())
 }
 
-/// Decodes an MCAST down to its packet and compares every level. Returns the number of complete messages.
+/// Decodes an MCAST down to its packet and compares every level. Returns the number of complete
+/// messages.
 fn check_contents(mcast: &Mcast) -> usize {
     if mcast.header.encapsulated == ENCAPSULATED {
         let frame = Frame::decode(&mcast.payload).expect("an old message");

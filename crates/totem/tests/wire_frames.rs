@@ -64,7 +64,8 @@ fn recorded_packets_round_trip() {
     assert_eq!((encapsulated, cut, several), (2, 10, 3));
 }
 
-/// corosync doesn't initialise the token header's target field, so the field holds whatever was on the sender's stack.
+/// corosync doesn't initialise the token header's target field, so the field holds whatever was on
+/// the sender's stack.
 #[test]
 fn recorded_token_matches_corosyncs_log() {
     let all = recorded();
@@ -108,7 +109,8 @@ fn recorded_leave_lists_the_leaver_last() {
     assert_eq!(join.failed_list.last(), Some(&NodeId(3)));
 }
 
-/// Prefixes of an MCAST with at least 45 bytes are valid frames, but their payload is not a valid packet.
+/// Prefixes of an MCAST with at least 45 bytes are valid frames, but their payload is not a valid
+/// packet.
 #[test]
 fn truncated_frames_fail() {
     for Vector { name, bytes } in recorded() {
@@ -127,7 +129,8 @@ fn truncated_frames_fail() {
     }
 }
 
-/// Mutations that are still accepted must be stable: encoding and decoding them again changes nothing.
+/// Mutations that are still accepted must be stable: encoding and decoding them again changes
+/// nothing.
 #[test]
 fn mutated_frames_never_panic() {
     let (mut accepted, mut refused) = (0_u32, 0_u32);

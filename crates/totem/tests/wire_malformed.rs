@@ -1,4 +1,5 @@
-//! Malformed frames and messages. Each is rejected with a specific error or left to the layer that can check it.
+//! Malformed frames and messages. Each is rejected with a specific error or left to the layer that
+//! can check it.
 
 use bytes::Bytes;
 use ringwright_totem::wire::packet::Packet;

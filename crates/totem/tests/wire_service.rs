@@ -1,4 +1,5 @@
-//! Messages carried by totempg: recorded bytes, bytes built from the layout tables, corrupted bytes.
+//! Messages carried by totempg: recorded bytes, bytes built from the layout tables, corrupted
+//! bytes.
 
 #![expect(
     clippy::single_range_in_vec_init,
@@ -20,7 +21,8 @@ fn recorded() -> Vec<Vector> {
     vectors::parse(include_str!("data/messages.txt"))
 }
 
-/// Returns the bytes of a body that corosync leaves undefined: padding, and the rest of a field after a name or list.
+/// Returns the bytes of a body that corosync leaves undefined: padding, and the rest of a field
+/// after a name or list.
 fn undefined(message: &Message) -> Vec<Range<usize>> {
     let mut ranges = match message {
         Message::Barrier { .. } => vec![28..32],
@@ -227,7 +229,8 @@ fn message_with_trailing_byte_fails() {
     }
 }
 
-/// Mutations that are still accepted must be stable: encoding and decoding them again changes nothing.
+/// Mutations that are still accepted must be stable: encoding and decoding them again changes
+/// nothing.
 #[test]
 fn mutated_messages_never_panic() {
     let written = written();
@@ -286,7 +289,8 @@ fn recorded_messages_match_corosyncs_log() {
     );
 }
 
-/// Builds a message from its layout: prefix and header, then each value at its offset in the body, everything else zero.
+/// Builds a message from its layout: prefix and header, then each value at its offset in the body,
+/// everything else zero.
 fn layout(id: u32, size: usize, fields: &[(usize, &[u8])]) -> Bytes {
     let mut body = vec![0; size];
     let mut put = |at: usize, bytes: &[u8]| body[at..at + bytes.len()].copy_from_slice(bytes);
@@ -304,7 +308,8 @@ const SOURCE: Source = Source {
     conn: 0x0102_0304_0506_0708,
 };
 
-/// Messages of all kinds that are missing or appear only once in the recordings, built from the documented offsets.
+/// Messages of all kinds that are missing or appear only once in the recordings, built from the
+/// documented offsets.
 fn written() -> Vec<(Bytes, Message)> {
     [written_cpg(), written_votequorum(), written_cmap_and_cfg()].concat()
 }

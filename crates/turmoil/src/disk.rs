@@ -1,7 +1,8 @@
-//! The disk of a simulated machine. Its syncs take time, it can fill up or fail, and it loses what wasn't synced when the power fails.
+//! The disk of a simulated machine. Its syncs take time, it can fill up or fail, and it loses what
+//! wasn't synced when the power fails.
 //!
-//! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from [`SimHosts::disk`](crate::SimHosts::disk)
-//! to cause disk faults.
+//! A node's files go to this disk through `ringwright_runtime::host::Disk`. A test gets it from
+//! [`SimHosts::disk`](crate::SimHosts::disk) to cause disk faults.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -49,7 +50,8 @@ enum Change {
 }
 
 impl Change {
-    /// Returns the inode whose sync makes this change durable; `None` if the directory has to be synced.
+    /// Returns the inode whose sync makes this change durable; `None` if the directory has to be
+    /// synced.
     fn inode(&self) -> Option<u64> {
         match self {
             Self::Write(inode, ..) | Self::SetLen(inode, _) | Self::Touch(inode, _) => Some(*inode),
@@ -65,7 +67,8 @@ enum Call {
     Change(Change),
     /// Syncs an inode, or with `None` the directories.
     Sync(Option<u64>),
-    /// Fails to sync an inode. As on Linux, its pages stay in the cache but count as clean, so that no later sync writes them.
+    /// Fails to sync an inode. As on Linux, its pages stay in the cache but count as clean, so that
+    /// no later sync writes them.
     FailedSync(u64),
 }
 
@@ -126,8 +129,9 @@ pub struct Disk(Mutex<State>);
 
 /// The state of a [`Disk`].
 ///
-/// A job of the process makes all its calls at once, and waits for its syncs afterwards. Until then, the calls are *unfinished*: if the
-/// process ends, the calls after one of the syncs have never been made.
+/// A job of the process makes all its calls at once, and waits for its syncs afterwards. Until
+/// then, the calls are *unfinished*: if the process ends, the calls after one of the syncs have
+/// never been made.
 #[derive(Debug, Default)]
 struct State {
     /// The files as the process sees them, which is `cached` after the unfinished calls.
@@ -150,7 +154,8 @@ struct State {
     is_full: bool,
     /// True while syncs fail.
     is_failing: bool,
-    /// The highest inode number so far. No number is used twice, because a real file's identity includes its time of creation.
+    /// The highest inode number so far. No number is used twice, because a real file's identity
+    /// includes its time of creation.
     last_inode: u64,
     /// The file locks. A lock is free when its reference is dead.
     locks: BTreeMap<PathBuf, Weak<()>>,
@@ -162,7 +167,8 @@ impl State {
         self.unfinished.push_back(Call::Change(change));
     }
 
-    /// Prepares a change that leaves a file at least `len` bytes long, and creates the file if necessary. Returns its inode.
+    /// Prepares a change that leaves a file at least `len` bytes long, and creates the file if
+    /// necessary. Returns its inode.
     fn reserve(&mut self, path: &Path, len: usize) -> io::Result<u64> {
         if self.visible.get(path).is_none() && !self.is_full {
             self.last_inode += 1;
@@ -250,7 +256,8 @@ impl Disk {
         self.state().is_full = is_full;
     }
 
-    /// Sets whether syncs fail. The writes that a failed sync should have covered stay in the cache, but no later sync stores them.
+    /// Sets whether syncs fail. The writes that a failed sync should have covered stay in the
+    /// cache, but no later sync stores them.
     pub fn set_failing(&self, is_failing: bool) {
         self.state().is_failing = is_failing;
     }
@@ -261,10 +268,12 @@ impl Disk {
         self.state().durable.clone()
     }
 
-    /// Replaces all files by new files, as `tar` does; `Files::default()` wipes the disk. Do this while the machine is off.
+    /// Replaces all files by new files, as `tar` does; `Files::default()` wipes the disk. Do this
+    /// while the machine is off.
     pub fn restore(&self, files: Files) {
         let mut state = self.state();
-        // The copies must share no inode number with their originals, which may be on another machine.
+        // The copies must share no inode number with their originals, which may be on another
+        // machine.
         let highest = files.inodes.keys().last().copied().unwrap_or(0);
         let offset = state.last_inode.max(highest);
         state.last_inode = offset + highest;
@@ -283,8 +292,8 @@ impl Disk {
         state.restart();
     }
 
-    /// Writes a backup of this same disk over its files, as `cp` does: the files keep their inodes, and get a later modification time. Do
-    /// this while the machine is off.
+    /// Writes a backup of this same disk over its files, as `cp` does: the files keep their inodes,
+    /// and get a later modification time. Do this while the machine is off.
     pub fn overwrite(&self, mut files: Files) {
         let mut state = self.state();
         let times = state
@@ -299,8 +308,8 @@ impl Disk {
         state.restart();
     }
 
-    /// Replaces this disk by an empty disk. Returns a function that puts the original disk back, which then doesn't count as a copy. Call
-    /// both while the machine is off.
+    /// Replaces this disk by an empty disk. Returns a function that puts the original disk back,
+    /// which then doesn't count as a copy. Call both while the machine is off.
     pub(crate) fn take_out(self: Arc<Self>) -> impl FnOnce() {
         let files = self.backup();
         self.restore(Files::default());
@@ -311,16 +320,16 @@ impl Disk {
         }
     }
 
-    /// Flips one bit in one of the largest files, before the zeros at that file's end. `seed` chooses the bit. Do this while the machine is
-    /// off.
+    /// Flips one bit in one of the largest files, before the zeros at that file's end. `seed`
+    /// chooses the bit. Do this while the machine is off.
     pub fn flip_bit(&self, seed: u64) {
         let rng = &mut Rng::new(seed);
         let bit = 1 << rng.below(8);
         self.damage(rng, |file, at| file[at] ^= bit);
     }
 
-    /// Truncates one of the largest files, before the zeros at that file's end. `seed` chooses the position. Do this while the machine is
-    /// off.
+    /// Truncates one of the largest files, before the zeros at that file's end. `seed` chooses the
+    /// position. Do this while the machine is off.
     pub fn lose_end(&self, seed: u64) {
         self.damage(&mut Rng::new(seed), Vec::truncate);
     }
@@ -369,7 +378,8 @@ impl Disk {
         if let Some(file) = large.get_mut(chosen)
             && let Some(last) = file.iter().rposition(|byte| *byte != 0)
         {
-            // The most recent writes matter most, so the distance from the end is drawn on a logarithmic scale.
+            // The most recent writes matter most, so the distance from the end is drawn on a
+            // logarithmic scale.
             let reach = (2 << rng.below(u64::from((last + 1).ilog2()) + 1)).min(last as u64 + 1);
             damage(file, last - index(rng.below(reach)));
         }
@@ -397,13 +407,14 @@ impl Disk {
         }
     }
 
-    /// Simulates the end of the process. The next process sees the writes that weren't synced, but a power failure still loses them.
+    /// Simulates the end of the process. The next process sees the writes that weren't synced, but
+    /// a power failure still loses them.
     pub(crate) fn end_process(&self, rng: &mut Rng) {
         self.state().end_process(rng);
     }
 
-    /// Simulates a power failure. Of the unsynced changes of each file, and of the directories, a random number of the oldest changes
-    /// survive, and the next write is torn.
+    /// Simulates a power failure. Of the unsynced changes of each file, and of the directories, a
+    /// random number of the oldest changes survive, and the next write is torn.
     pub(crate) fn lose_power(&self, rng: &mut Rng) {
         let state = &mut *self.state();
         state.end_process(rng);

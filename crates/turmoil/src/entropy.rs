@@ -1,7 +1,8 @@
 //! Makes the system's random numbers follow from the seed, on the thread of a run.
 //!
-//! `std` takes each thread's hash keys from `getrandom`, and links to that function weakly so that a program can replace it. The crates
-//! `rand` (from 0.9) and `uuid` use the same function. The idea is from the crate mad-turmoil.
+//! `std` takes each thread's hash keys from `getrandom`, and links to that function weakly so that
+//! a program can replace it. The crates `rand` (from 0.9) and `uuid` use the same function. The
+//! idea is from the crate mad-turmoil.
 
 use std::cell::RefCell;
 

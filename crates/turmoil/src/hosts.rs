@@ -1,6 +1,8 @@
-//! [`SimHosts`], which adds hosts to a turmoil simulation on which a program can start ringwright nodes unchanged.
+//! [`SimHosts`], which adds hosts to a turmoil simulation on which a program can start ringwright
+//! nodes unchanged.
 //!
-//! Each host gets a simulated operating system (the module `system`), a network stack (`tunnel`) and its program (`process`).
+//! Each host gets a simulated operating system (the module `system`), a network stack (`tunnel`)
+//! and its program (`process`).
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -19,7 +21,8 @@ use crate::routes;
 use crate::system::System;
 use crate::{panics, power, recorder, tunnel};
 
-/// The timing of [`SimHosts::pause`], which knows neither the pause's end nor the simulation's steps.
+/// The timing of [`SimHosts::pause`], which knows neither the pause's end nor the simulation's
+/// steps.
 pub(crate) const OPEN_PAUSE: Pause = Pause {
     length_max: Duration::from_secs(10),
     tick: Duration::from_millis(1),
@@ -44,8 +47,9 @@ pub(crate) const OPEN_PAUSE: Pause = Pause {
 /// sim.crash("n3");
 /// ```
 ///
-/// The nodes' packets pass through turmoil's network on UDP port 4, so turmoil's partitions, holds, latencies and losses apply to them.
-/// Their files are on each host's [`Disk`]. A crash is a power failure: writes that aren't synced may be lost or torn.
+/// The nodes' packets pass through turmoil's network on UDP port 4, so turmoil's partitions, holds,
+/// latencies and losses apply to them. Their files are on each host's [`Disk`]. A crash is a power
+/// failure: writes that aren't synced may be lost or torn.
 #[derive(Clone, Debug)]
 pub struct SimHosts(Rc<RefCell<Machines>>);
 
@@ -58,7 +62,8 @@ struct Machines {
     clock_error: u32,
     /// True if the time of day jumps on the hosts that are added from now on.
     steps_clocks: bool,
-    /// True if each boot prepares a second process of the program, for [`FaultKind::SecondProcess`](crate::FaultKind::SecondProcess).
+    /// True if each boot prepares a second process of the program, for
+    /// [`FaultKind::SecondProcess`](crate::FaultKind::SecondProcess).
     has_second_processes: bool,
     /// The source of each host's seed.
     rng: Rng,
@@ -78,7 +83,8 @@ impl Drop for PowerGuard {
 }
 
 impl SimHosts {
-    /// Creates an empty set of machines. All their randomness comes from `seed`; turmoil's builder needs a seed too.
+    /// Creates an empty set of machines. All their randomness comes from `seed`; turmoil's builder
+    /// needs a seed too.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         panics::install_hook();
@@ -93,19 +99,20 @@ impl SimHosts {
         })))
     }
 
-    /// Gives the machines that are added from now on clocks that are wrong by up to `most` parts per million. Default: 0. Leases tolerate
-    /// up to 10,000.
+    /// Gives the machines that are added from now on clocks that are wrong by up to `most` parts
+    /// per million. Default: 0. Leases tolerate up to 10,000.
     pub fn set_clock_error(&self, most: u32) {
         self.0.borrow_mut().clock_error = most;
     }
 
-    /// Makes the time of day jump every 7 s, by up to a day in either direction, on the machines that are added from now on.
+    /// Makes the time of day jump every 7 s, by up to a day in either direction, on the machines
+    /// that are added from now on.
     pub(crate) fn step_clocks(&self) {
         self.0.borrow_mut().steps_clocks = true;
     }
 
-    /// Adds a host; use this instead of [`Sim::host`]. If any of its tasks panics, [`Sim::step`] returns an error; with
-    /// `--cfg tokio_unstable`, it panics too.
+    /// Adds a host; use this instead of [`Sim::host`]. If any of its tasks panics, [`Sim::step`]
+    /// returns an error; with `--cfg tokio_unstable`, it panics too.
     pub fn add<'a, F: Future<Output = turmoil::Result> + 'static>(
         &self,
         sim: &mut Sim<'a>,
@@ -115,7 +122,8 @@ impl SimHosts {
         self.add_boxed(sim, name, Rc::new(move || Box::pin(software())));
     }
 
-    /// Does the work of [`Self::add`]. It isn't generic, so it is compiled with this crate's optimisation and not with the test's.
+    /// Does the work of [`Self::add`]. It isn't generic, so it is compiled with this crate's
+    /// optimisation and not with the test's.
     pub(crate) fn add_boxed<'a>(
         &self,
         sim: &mut Sim<'a>,
@@ -156,10 +164,12 @@ impl SimHosts {
         system.unwrap_or_else(|| panic!("no host {name} was added"))
     }
 
-    /// Stops a host's process, as SIGSTOP does. All its tasks stop, while its kernel still answers pings.
+    /// Stops a host's process, as SIGSTOP does. All its tasks stop, while its kernel still answers
+    /// pings.
     ///
-    /// In a pause of more than 10 s, the tasks from `tokio::spawn` run once every 10 s, and whenever another host wakes them. The pauses of
-    /// a [`Search`](crate::Search) have no such limit.
+    /// In a pause of more than 10 s, the tasks from `tokio::spawn` run once every 10 s, and
+    /// whenever another host wakes them. The pauses of a [`Search`](crate::Search) have no such
+    /// limit.
     ///
     /// # Panics
     ///
@@ -176,8 +186,9 @@ impl SimHosts {
         self.system(name).set_pause(None);
     }
 
-    /// Kills a host's process, and starts it again at once. Unlike [`Sim::bounce`], this keeps the page cache: the new process reads what
-    /// the old process hasn't synced, and a later power failure may still lose those writes.
+    /// Kills a host's process, and starts it again at once. Unlike [`Sim::bounce`], this keeps the
+    /// page cache: the new process reads what the old process hasn't synced, and a later power
+    /// failure may still lose those writes.
     ///
     /// # Panics
     /// Panics if there is no such host.

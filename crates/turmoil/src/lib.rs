@@ -1,6 +1,8 @@
-//! Tests a program that embeds `ringwright` under crashes, cuts and bad disks, in a [`turmoil`] simulation.
+//! Tests a program that embeds `ringwright` under crashes, cuts and bad disks, in a [`turmoil`]
+//! simulation.
 //!
-//! The program runs unchanged: only the operating system below its node is simulated. All randomness derives from one seed.
+//! The program runs unchanged: only the operating system below its node is simulated. All
+//! randomness derives from one seed.
 //!
 //! | to | use |
 //! |---|---|
@@ -12,11 +14,12 @@
 //! | cause faults by hand in your own turmoil simulation | [`SimHosts`], and each host's [`Disk`] |
 //! | run any test with many seeds, and replay the seed that fails | [`seeds()`] |
 //!
-//! Your tests also depend on `turmoil = "0.7"`. The guide
-//! `docs/simulating/your-program.md` has a complete example, and the rules that keep a run deterministic.
+//! Your tests also depend on `turmoil = "0.7"`. The guide `docs/simulating/your-program.md` has a
+//! complete example, and the rules that keep a run deterministic.
 //!
-//! On Linux, the default feature `seeded-getrandom` defines the C function `getrandom`, so that hash order follows from the seed. Threads
-//! outside a search still get the kernel's numbers. Turn the feature off if another crate defines the same function.
+//! On Linux, the default feature `seeded-getrandom` defines the C function `getrandom`, so that
+//! hash order follows from the seed. Threads outside a search still get the kernel's numbers. Turn
+//! the feature off if another crate defines the same function.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![warn(clippy::missing_errors_doc)]

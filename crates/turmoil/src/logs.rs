@@ -1,4 +1,5 @@
-//! The `tracing` subscriber of a run. It adds events to the timeline, and prints them with their host and the simulated time.
+//! The `tracing` subscriber of a run. It adds events to the timeline, and prints them with their
+//! host and the simulated time.
 
 use std::fmt::{self, Write};
 use std::sync::LazyLock;
@@ -14,8 +15,9 @@ use crate::timeline::Event;
 
 /// Returns the subscriber, which works for the recorder of whichever thread calls it.
 pub(crate) fn dispatch() -> &'static Dispatch {
-    // While only one subscriber exists, `tracing` asks the first thread that reaches a call site whether the site is enabled, and keeps the
-    // answer for all threads. That thread may belong to another test, which has no subscriber.
+    // While only one subscriber exists, `tracing` asks the first thread that reaches a call site
+    // whether the site is enabled, and keeps the answer for all threads. That thread may belong to
+    // another test, which has no subscriber.
     static BOTH: LazyLock<[Dispatch; 2]> = LazyLock::new(|| {
         let filter = std::env::var("RUST_LOG").ok().filter(|it| !it.is_empty());
         let printed: Targets = filter.and_then(|it| it.parse().ok()).unwrap_or_default();
@@ -38,7 +40,8 @@ fn is_of_node(metadata: &Metadata<'_>) -> bool {
     matches!(crate_of(metadata), "ringwright" | "ringwright_runtime")
 }
 
-/// Returns true for the events of the timeline. They don't depend on `RUST_LOG`, so that a replay has the same timeline.
+/// Returns true for the events of the timeline. They don't depend on `RUST_LOG`, so that a replay
+/// has the same timeline.
 fn is_recorded(metadata: &Metadata<'_>) -> bool {
     let is_ours = is_of_node(metadata) || crate_of(metadata) == "turmoil";
     *metadata.level() <= if is_ours { Level::WARN } else { Level::INFO }

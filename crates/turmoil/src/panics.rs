@@ -1,4 +1,5 @@
-//! Notices every panic on a simulated host. tokio catches the panic of a task and only prints it, so this needs the panic hook.
+//! Notices every panic on a simulated host. tokio catches the panic of a task and only prints it,
+//! so this needs the panic hook.
 
 use std::io::{Write, stderr};
 use std::panic::{self, PanicHookInfo};
@@ -16,13 +17,15 @@ pub(crate) fn install_hook() {
         let earlier = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             let text = describe(info);
-            // A test by hand may be about the panic of a state, which a replica survives. A search fails on such a panic too.
+            // A test by hand may be about the panic of a state, which a replica survives. A search
+            // fails on such a panic too.
             if let Some(system) = System::current().filter(|_| !observer::is_catching()) {
                 system.note_panic(&text);
             }
             // A search repeats a failure dozens of times, and its report has the message.
             let is_quiet = recorder::with(|it| {
-                // If tokio itself panics in a task after the failure, the process may abort before the report.
+                // If tokio itself panics in a task after the failure, the process may abort before
+                // the report.
                 if let Some((_, failure)) = &it.failure
                     && PANIC_ENDS_RUNTIME
                     && tokio::task::try_id().is_some()

@@ -1,8 +1,10 @@
 //! Stops the tasks from `tokio::spawn` while their process is paused.
 //!
-//! turmoil runs each host's runtime in every step, and tokio can't suspend a task. But tokio documents that its current-thread runtime
-//! takes tasks from two FIFO queues, and looks at its timers after 61 tasks. So a pause fills both queues with empty tasks, and moves the
-//! clock to the end of the step before each such round. The program's tasks wake as usual, but queue behind the empty tasks.
+//! turmoil runs each host's runtime in every step, and tokio can't suspend a task. But tokio
+//! documents that its current-thread runtime takes tasks from two FIFO queues, and looks at its
+//! timers after 61 tasks. So a pause fills both queues with empty tasks, and moves the clock to the
+//! end of the step before each such round. The program's tasks wake as usual, but queue behind the
+//! empty tasks.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,7 +14,8 @@ use tokio::sync::Notify;
 
 /// The number of tasks in one round, which is tokio's default `event_interval`.
 const TASKS_PER_ROUND: u128 = 61;
-/// The most tasks of a round that were woken from outside the runtime. tokio's default `global_queue_interval` is 31.
+/// The most tasks of a round that were woken from outside the runtime. tokio's default
+/// `global_queue_interval` is 31.
 const REMOTE_TASKS_PER_ROUND: u128 = 2;
 /// The rounds that are added to each pause, for its first and its last step.
 const SPARE_ROUNDS: u128 = 3;
@@ -20,7 +23,8 @@ const SPARE_ROUNDS: u128 = 3;
 /// The timing of a pause.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Pause {
-    /// The longest time that the pause is expected to last. After each such time, the waiting tasks run once.
+    /// The longest time that the pause is expected to last. After each such time, the waiting tasks
+    /// run once.
     pub(crate) length_max: Duration,
     /// The length of turmoil's steps, or a divisor of that length.
     pub(crate) tick: Duration,
@@ -63,7 +67,8 @@ impl TaskBlocker {
         }
     }
 
-    /// Begins, changes or ends the pause. The caller is outside the host, so its tasks go to the runtime's remote queue.
+    /// Begins, changes or ends the pause. The caller is outside the host, so its tasks go to the
+    /// runtime's remote queue.
     pub(crate) fn set(&self, pause: Option<Pause>) {
         let has_other_tasks =
             self.runtime.metrics().num_alive_tasks() >= Arc::strong_count(&self.own_tasks);
@@ -79,7 +84,8 @@ impl TaskBlocker {
         *self.pause.lock().expect("no panic")
     }
 
-    /// Carries out the pauses. This has to be a local task, because turmoil polls the local tasks before each round.
+    /// Carries out the pauses. This has to be a local task, because turmoil polls the local tasks
+    /// before each round.
     pub(crate) async fn run(&self) {
         loop {
             let Some(pause) = self.current() else {

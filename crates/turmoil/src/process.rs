@@ -1,4 +1,5 @@
-//! The life of a program's process on a simulated host: its release, a second process beside it, and its orderly stop.
+//! The life of a program's process on a simulated host: its release, a second process beside it,
+//! and its orderly stop.
 
 use std::pin::pin;
 
@@ -7,13 +8,17 @@ use tokio::task::LocalSet;
 
 use crate::system::{Conditions, System};
 
-/// Waits until the search asks this host's process to stop, as SIGTERM does. Pass it where production passes `tokio::signal`.
+/// Waits until the search asks this host's process to stop, as SIGTERM does. Pass it where
+/// production passes `tokio::signal`.
 ///
-/// The program then has 5 s to return. A process that hasn't called this function is killed at once, like a process without a handler for
-/// the signal. See [`FaultKind::Stop`](crate::FaultKind::Stop) and [`FaultKind::Upgrade`](crate::FaultKind::Upgrade).
+/// The program then has 5 s to return. A process that hasn't called this function is killed at
+/// once, like a process without a handler for the signal. See
+/// [`FaultKind::Stop`](crate::FaultKind::Stop) and
+/// [`FaultKind::Upgrade`](crate::FaultKind::Upgrade).
 ///
 /// # Panics
-/// Panics outside a host of [`Trial::host`](crate::Trial::host) or [`SimHosts::add`](crate::SimHosts::add).
+/// Panics outside a host of [`Trial::host`](crate::Trial::host) or
+/// [`SimHosts::add`](crate::SimHosts::add).
 pub fn shutdown_signal() -> impl Future<Output = ()> + Send + 'static {
     let conditions = own_system("shutdown_signal").conditions;
     conditions.send_modify(|it| it.process.handles_signal = true);
@@ -25,12 +30,14 @@ pub fn shutdown_signal() -> impl Future<Output = ()> + Send + 'static {
     }
 }
 
-/// Returns true if this host's process is to run your program's next release; see [`FaultKind::Upgrade`](crate::FaultKind::Upgrade).
+/// Returns true if this host's process is to run your program's next release; see
+/// [`FaultKind::Upgrade`](crate::FaultKind::Upgrade).
 ///
 /// The answer only changes with a restart.
 ///
 /// # Panics
-/// Panics outside a host of [`Trial::host`](crate::Trial::host) or [`SimHosts::add`](crate::SimHosts::add).
+/// Panics outside a host of [`Trial::host`](crate::Trial::host) or
+/// [`SimHosts::add`](crate::SimHosts::add).
 #[must_use]
 pub fn is_upgraded() -> bool {
     own_system("is_upgraded").conditions.borrow().is_upgraded
@@ -45,7 +52,8 @@ fn own_system(function: &str) -> System {
 /// The future of a host's program.
 pub(crate) type Program = std::pin::Pin<Box<dyn Future<Output = turmoil::Result>>>;
 
-/// Runs the program of one boot; `first` is `None` for a host without a process. This function only returns if the host is to end.
+/// Runs the program of one boot; `first` is `None` for a host without a process. This function only
+/// returns if the host is to end.
 pub(crate) async fn run(
     system: &System,
     first: Option<Program>,
@@ -65,7 +73,8 @@ pub(crate) async fn run(
     std::future::pending().await
 }
 
-/// Runs a host's program. If a fault starts the program a second time, both processes run until the fault ends the first process.
+/// Runs a host's program. If a fault starts the program a second time, both processes run until the
+/// fault ends the first process.
 async fn run_both(system: &System, first: Program, second: Option<Program>) -> turmoil::Result {
     let Some(second) = second else {
         return first.await;

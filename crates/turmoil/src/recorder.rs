@@ -1,4 +1,5 @@
-//! Records what happens on the thread of a run: its timeline, its first failure, its work, and the moments at which faults can aim.
+//! Records what happens on the thread of a run: its timeline, its first failure, its work, and the
+//! moments at which faults can aim.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +28,8 @@ pub(crate) enum Trigger {
     Command,
     /// The host has written to a TCP connection.
     Write,
-    /// A leader or a resource's holder has written to a TCP connection that it has opened itself, as to its database.
+    /// A leader or a resource's holder has written to a TCP connection that it has opened itself,
+    /// as to its database.
     OwnersRequest,
     /// A task of the host waits at the fault point with this name.
     Point(String),
@@ -117,7 +119,8 @@ pub(crate) struct Recorder {
     pub(crate) running: Option<Arc<str>>,
     /// True between turmoil's steps.
     pub(crate) is_between_steps: bool,
-    /// The latest simulated time in microseconds, which the thread that enforces the time limit reads too.
+    /// The latest simulated time in microseconds, which the thread that enforces the time limit
+    /// reads too.
     pub(crate) clock: Arc<AtomicU64>,
     /// What each node has last seen.
     pub(crate) members: BTreeMap<Arc<str>, Event>,
@@ -172,7 +175,8 @@ impl Recorder {
         Duration::from_micros(self.clock.load(Ordering::Relaxed))
     }
 
-    /// Returns the name of the current host. A test with its own subscriber hides turmoil's spans, and only our hosts are known then.
+    /// Returns the name of the current host. A test with its own subscriber hides turmoil's spans,
+    /// and only our hosts are known then.
     pub(crate) fn host(&self) -> Arc<str> {
         self.running
             .clone()
@@ -180,9 +184,11 @@ impl Recorder {
             .unwrap_or_default()
     }
 
-    /// Returns true while tokio drops the tasks of a dead host. A real process would do nothing then, and tokio's order isn't fixed.
+    /// Returns true while tokio drops the tasks of a dead host. A real process would do nothing
+    /// then, and tokio's order isn't fixed.
     pub(crate) fn is_dropping_tasks(&self) -> bool {
-        // Without turmoil's spans, only `in_simulation` shows that the test drops its simulation. It is also false inside turmoil's calls.
+        // Without turmoil's spans, only `in_simulation` shows that the test drops its simulation.
+        // It is also false inside turmoil's calls.
         let is_in_step =
             self.running.is_some() || !self.is_between_steps && turmoil::in_simulation();
         tokio::task::try_id().is_some() && !is_in_step

@@ -1,4 +1,5 @@
-//! [`seeds`], which runs any test with many seeds, and prints the command that replays a failing seed.
+//! [`seeds`], which runs any test with many seeds, and prints the command that replays a failing
+//! seed.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -11,7 +12,8 @@ const SEEDS: &str = "RINGWRIGHT_SEEDS";
 /// The environment variable that gives each search a budget of real time.
 const SECONDS: &str = "RINGWRIGHT_SECONDS";
 
-/// Runs `test` with each of the seeds, or only with the one in the environment variable `RINGWRIGHT_SEED`.
+/// Runs `test` with each of the seeds, or only with the one in the environment variable
+/// `RINGWRIGHT_SEED`.
 ///
 /// If `test` panics, the last line of its output is the command that replays it:
 ///

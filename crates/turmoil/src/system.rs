@@ -1,7 +1,8 @@
 //! The operating system of a simulated machine: its sockets, processor, clock and disk.
 //!
-//! [`System`] implements the interface that the production code calls instead of the real kernel. It has no network of its own: the
-//! simulator takes the packets that it sends, and hands it the packets that arrive.
+//! [`System`] implements the interface that the production code calls instead of the real kernel.
+//! It has no network of its own: the simulator takes the packets that it sends, and hands it the
+//! packets that arrive.
 
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
@@ -21,8 +22,9 @@ use crate::disk::Disk;
 use crate::pause::{Pause, TaskBlocker};
 use crate::routes;
 
-/// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the process while it does so, unless the other
-/// tasks leave each other alone. So after a panic, our tasks are cancelled in advance, and leaked instead of dropped.
+/// True if turmoil tells tokio to end a host's runtime when a task panics. tokio can abort the
+/// process while it does so, unless the other tasks leave each other alone. So after a panic, our
+/// tasks are cancelled in advance, and leaked instead of dropped.
 pub(crate) const PANIC_ENDS_RUNTIME: bool = cfg!(tokio_unstable);
 
 /// The longest IP packet that an interface sends.
@@ -239,7 +241,8 @@ impl System {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes the nodes on the current tokio runtime run on this machine, until the result is dropped.
+    /// Makes the nodes on the current tokio runtime run on this machine, until the result is
+    /// dropped.
     pub(crate) fn install(&self) -> host::Installed {
         host::install(Arc::new(self.clone()))
     }
@@ -290,7 +293,8 @@ impl System {
         Delivery::Queued
     }
 
-    /// Tells the socket at `to` that the host of `by` has refused a datagram that began with these bytes.
+    /// Tells the socket at `to` that the host of `by` has refused a datagram that began with these
+    /// bytes.
     pub(crate) fn refuse(&self, by: SocketAddr, to: SocketAddr, datagram: &[u8]) {
         let mut quoted = [0; QUOTED_LEN];
         let len = datagram.len().min(QUOTED_LEN);

@@ -78,7 +78,8 @@ pub(crate) struct Packet {
     pub(crate) to: SocketAddr,
     /// The protocol, and the type of a segment.
     pub(crate) kind: PacketKind,
-    /// A segment's sequence number, or the last bytes of a node's datagram. The program's bytes may have real dates, as HTTP's do.
+    /// A segment's sequence number, or the last bytes of a node's datagram. The program's bytes may
+    /// have real dates, as HTTP's do.
     pub(crate) number: u64,
     /// The length of the payload, in bytes.
     pub(crate) len: usize,

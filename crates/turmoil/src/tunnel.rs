@@ -1,4 +1,5 @@
-//! Plays a host's network stack: it carries the nodes' datagrams, pings and ICMP errors through one turmoil UDP socket.
+//! Plays a host's network stack: it carries the nodes' datagrams, pings and ICMP errors through one
+//! turmoil UDP socket.
 
 use std::future::poll_fn;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -11,11 +12,12 @@ use turmoil::net::UdpSocket;
 
 use crate::system::{Delivery, Outgoing, System};
 
-/// The turmoil UDP port through which each host tunnels its nodes' datagrams, pings and ICMP errors. No service uses port 4.
+/// The turmoil UDP port through which each host tunnels its nodes' datagrams, pings and ICMP
+/// errors. No service uses port 4.
 pub(crate) const PORT: u16 = 4;
 
-/// The first byte of a frame that carries a datagram, or a ping if the destination port is 0. In every frame, the two ports and the length
-/// follow, and then the bytes.
+/// The first byte of a frame that carries a datagram, or a ping if the destination port is 0. In
+/// every frame, the two ports and the length follow, and then the bytes.
 const PACKET: u8 = 0;
 /// The first byte of a frame that says that a port is closed.
 const REFUSAL: u8 = 1;
@@ -24,7 +26,8 @@ const PONG: u8 = 2;
 /// The length of a frame's header, in bytes.
 const HEADER_LEN: usize = 9;
 
-/// The frames that wait to be sent, as one datagram for each host. Frames are combined because turmoil's sockets only hold a few datagrams.
+/// The frames that wait to be sent, as one datagram for each host. Frames are combined because
+/// turmoil's sockets only hold a few datagrams.
 #[derive(Default)]
 struct Frames(Vec<(IpAddr, Vec<u8>)>);
 
@@ -46,7 +49,8 @@ impl Frames {
     }
 }
 
-/// Plays the kernel's network stack for one host. It only returns with an error, such as the panic of a task.
+/// Plays the kernel's network stack for one host. It only returns with an error, such as the panic
+/// of a task.
 pub(crate) async fn serve(system: System, own: IpAddr) -> turmoil::Result {
     let system = &system;
     let any = match own {
@@ -73,7 +77,8 @@ pub(crate) async fn serve(system: System, own: IpAddr) -> turmoil::Result {
                 frames.push(PACKET, from.port(), to, &bytes);
             }
         }
-        // A search would drop these datagrams on the link anyway, but there they would cost time in each step.
+        // A search would drop these datagrams on the link anyway, but there they would cost time in
+        // each step.
         frames
             .0
             .retain(|(host, _)| !system.conditions.borrow().unreachable.contains(host));
@@ -94,7 +99,8 @@ async fn cross_link(system: &System, len: usize) {
     }
 }
 
-/// Hands the frames of a datagram to the machine's sockets, and answers pings and packets for closed ports.
+/// Hands the frames of a datagram to the machine's sockets, and answers pings and packets for
+/// closed ports.
 fn receive(system: &System, (peer, own): (IpAddr, IpAddr), mut rest: &[u8], answers: &mut Frames) {
     while rest.len() >= HEADER_LEN {
         let kind = rest.get_u8();

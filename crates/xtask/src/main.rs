@@ -1,12 +1,15 @@
-//! `cargo xtask TASK [ARGUMENT…]`: runs checks, generators of documents, and tests that take too long for CI.
+//! `cargo xtask TASK [ARGUMENT…]`: runs checks, generators of documents, and tests that take too
+//! long for CI.
 //!
-//! Each task is a shell or Python script in `crates/xtask/`; this program only lists and starts them.
+//! Each task is a shell or Python script in `crates/xtask/`; this program only lists and starts
+//! them.
 
 use std::env;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-/// The name of each script in `crates/xtask/`, with a description and, after the semicolon, its arguments.
+/// The name of each script in `crates/xtask/`, with a description and, after the semicolon, its
+/// arguments.
 const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in crates/*/api.txt; --check"),
     (

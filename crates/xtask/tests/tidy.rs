@@ -158,7 +158,8 @@ fn flatten(tree: &str, prefix: &[String], paths: &mut Vec<Module>) {
     }
 }
 
-/// Returns the paths of modules and items used by a module's non-test code, from the root of its package.
+/// Returns the paths of modules and items used by a module's non-test code, from the root of its
+/// package.
 fn named(text: &str, module: &[String]) -> Vec<Module> {
     let code = text.split("#[cfg(test)]\nmod tests").next().unwrap_or("");
     let lines = code

@@ -1,10 +1,12 @@
-//! A model checker: it runs the real replicas, voter registry and leases under **every** sequence of faults within a bound. The search is
-//! stateright's; the cluster that it explores is in [`world`].
+//! A model checker: it runs the real replicas, voter registry and leases under **every** sequence
+//! of faults within a bound. The search is stateright's; the cluster that it explores is in
+//! [`world`].
 //!
-//! `ringwright-model FAULTS INTERRUPTIONS` explores all sequences of up to FAULTS faults. A fault normally comes once the cluster has
-//! finished reacting to the previous fault. Up to INTERRUPTIONS times, it may instead come between any two steps of that reaction. Between
-//! faults, the machines take turns in a fixed order. This is context-bounded model checking (Musuvathi and Qadeer, "Iterative Context
-//! Bounding", 2007), so it proves nothing about longer sequences.
+//! `ringwright-model FAULTS INTERRUPTIONS` explores all sequences of up to FAULTS faults. A fault
+//! normally comes once the cluster has finished reacting to the previous fault. Up to INTERRUPTIONS
+//! times, it may instead come between any two steps of that reaction. Between faults, the machines
+//! take turns in a fixed order. This is context-bounded model checking (Musuvathi and Qadeer,
+//! "Iterative Context Bounding", 2007), so it proves nothing about longer sequences.
 
 mod world;
 
@@ -66,7 +68,8 @@ impl Model for Bound {
     type Action = Action;
 
     fn init_states(&self) -> Vec<State> {
-        // There are two initial states: the slow clock belongs either to the first leader or to its successor.
+        // There are two initial states: the slow clock belongs either to the first leader or to its
+        // successor.
         let state = |slow| State {
             world: World::new(slow),
             left: *self,
@@ -91,8 +94,8 @@ impl Model for Bound {
             left.interruptions -= u8::from(!world.is_settled());
             world.apply(fault);
         }
-        // While no fault can be injected, the search has no choice to make, so intermediate states aren't stored. The judge still checks
-        // every step.
+        // While no fault can be injected, the search has no choice to make, so intermediate states
+        // aren't stored. The judge still checks every step.
         while world.step() && (left.faults == 0 || left.interruptions == 0) {}
         Some(State { world, left })
     }
@@ -114,7 +117,8 @@ impl Model for Bound {
             Property::always("no acknowledged write lost", |_, state| {
                 keeps(state, Promise::NoWriteLost)
             }),
-            // These reachability properties prove that the search covers the interesting cases, and doesn't pass vacuously.
+            // These reachability properties prove that the search covers the interesting cases, and
+            // doesn't pass vacuously.
             Property::<Self>::sometimes("a second leader follows the first", |_, state| {
                 state.world.judge.terms > 1
             }),
@@ -131,7 +135,8 @@ impl Model for Bound {
     }
 }
 
-/// Explores all states within a bound. Returns their number, or the first violation and the sequence of faults that leads to it.
+/// Explores all states within a bound. Returns their number, or the first violation and the
+/// sequence of faults that leads to it.
 fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let checker = bound
@@ -139,7 +144,8 @@ fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
         .threads(cores)
         .finish_when(HasDiscoveries::AnyFailures)
         .spawn_dfs();
-    // Four discoveries are the expected `sometimes` properties. A fifth is a violation, which ends the search.
+    // Four discoveries are the expected `sometimes` properties. A fifth is a violation, which ends
+    // the search.
     while shows_progress && !checker.is_done() && checker.discoveries().len() <= 4 {
         std::thread::park_timeout(Duration::from_secs(10));
         eprintln!("{} states so far", checker.unique_state_count());
@@ -170,7 +176,8 @@ fn check(bound: Bound, shows_progress: bool) -> Result<usize, String> {
                     words.collect::<Vec<_>>().join(", ")
                 ));
             }
-            // With a single fault, not all of the `sometimes` properties are required to be reached.
+            // With a single fault, not all of the `sometimes` properties are required to be
+            // reached.
             (None, Expectation::Sometimes) if bound.faults > 1 => {
                 return Err(format!("never reached: {name}"));
             }

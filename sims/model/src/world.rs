@@ -1,8 +1,10 @@
-//! The cluster that the model checker explores: three machines and a spare, each running the real [`Coordinator`].
+//! The cluster that the model checker explores: three machines and a spare, each running the real
+//! [`Coordinator`].
 //!
-//! The Totem ring is replaced by a model that only tells each machine who is in its process groups. Datagrams reach all machines of the
-//! same partition, unless a fault interferes. Processing takes no time: the clock only advances when no machine has anything to do. That is
-//! the worst case for leases, because no delay adds to their safety margin.
+//! The Totem ring is replaced by a model that only tells each machine who is in its process groups.
+//! Datagrams reach all machines of the same partition, unless a fault interferes. Processing takes
+//! no time: the clock only advances when no machine has anything to do. That is the worst case for
+//! leases, because no delay adds to their safety margin.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -14,13 +16,17 @@ use ringwright_node::unstable::coordination::{ClusterInput, Coordinator, Output,
 use ringwright_step::coordination::{HANG_TIMEOUT, Judge, LEADER, LEDGER, Machine};
 use ringwright_totem::GroupName;
 
-/// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next leader to begin.
+/// The time that a cluster gets to react to a fault. It is enough for a lease to end, and the next
+/// leader to begin.
 const REACTION_TIME: Duration = Duration::from_millis(500);
-/// The delay of datagrams to a machine with [`Fault::Limp`]. It is longer than a read lease, and makes the others choose another sequencer.
+/// The delay of datagrams to a machine with [`Fault::Limp`]. It is longer than a read lease, and
+/// makes the others choose another sequencer.
 const LIMP_DELAY: Duration = Duration::from_millis(60);
-/// The rates of a slow and a fast clock, in thousandths of the true rate. Leases allow for a difference of 3 %.
+/// The rates of a slow and a fast clock, in thousandths of the true rate. Leases allow for a
+/// difference of 3 %.
 const RATES: [u32; 2] = [985, 1015];
-/// The index in [`World::hosts`] of the spare machine, which replaces another in [`Fault::Replace`].
+/// The index in [`World::hosts`] of the spare machine, which replaces another in
+/// [`Fault::Replace`].
 const SPARE: usize = 3;
 /// The node id of the voter that an operator removes, and adds again.
 const REMOVED_VOTER: u32 = 3;
@@ -28,17 +34,19 @@ const REMOVED_VOTER: u32 = 3;
 /// A fault that the search can inject. Machines are named by their index in [`World::hosts`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Fault {
-    /// The network is partitioned: machines with the same number share a ring. A machine that is alone also models one that is switched
-    /// off.
+    /// The network is partitioned: machines with the same number share a ring. A machine that is
+    /// alone also models one that is switched off.
     Partition([u8; 4]),
     /// This machine loses its power and all unsaved work, and boots again.
     Crash(usize),
-    /// This machine is paused until the next fault. Its clock keeps running, and it stays in its ring.
+    /// This machine is paused until the next fault. Its clock keeps running, and it stays in its
+    /// ring.
     Pause(usize),
-    /// The spare machine boots with an empty disk, and takes this machine's node id and its place in its ring. The old machine goes on
-    /// alone, and a later partition may bring it back.
+    /// The spare machine boots with an empty disk, and takes this machine's node id and its place
+    /// in its ring. The old machine goes on alone, and a later partition may bring it back.
     Replace(usize),
-    /// This machine can't send or receive datagrams until the next fault, but the membership doesn't change.
+    /// This machine can't send or receive datagrams until the next fault, but the membership
+    /// doesn't change.
     Isolate(usize),
     /// This machine is slow ("limps"): datagrams to it take [`LIMP_DELAY`] until the next fault.
     Limp(usize),
@@ -61,7 +69,8 @@ struct ModelHost {
     rate: u32,
     /// The process groups that the coordinator has joined.
     groups: BTreeSet<GroupName>,
-    /// Group membership changes that the ring has yet to deliver here: the group and its new members.
+    /// Group membership changes that the ring has yet to deliver here: the group and its new
+    /// members.
     deliveries: VecDeque<(GroupName, BTreeSet<u32>)>,
     /// The datagrams on their way here, with the times at which they arrive.
     datagrams: VecDeque<(Duration, Bytes)>,
@@ -96,11 +105,13 @@ impl ModelHost {
 /// The state of all machines and of the network between them.
 #[derive(Clone, Debug, Hash)]
 pub(crate) struct World {
-    /// The machines: three, or four after a replacement. The `Arc` lets states of the search share unchanged machines.
+    /// The machines: three, or four after a replacement. The `Arc` lets states of the search share
+    /// unchanged machines.
     hosts: Vec<Arc<ModelHost>>,
     /// The partition number of each machine. Machines with equal numbers are in the same ring.
     rings: [u8; 4],
-    /// The datagrams that [`Fault::ReorderDatagrams`] holds back, each with the index of its receiver.
+    /// The datagrams that [`Fault::ReorderDatagrams`] holds back, each with the index of its
+    /// receiver.
     held: Vec<(usize, Bytes)>,
     /// The last fault. Some kinds last until the next fault.
     fault: Option<Fault>,
@@ -123,7 +134,8 @@ fn peers() -> BTreeSet<u32> {
 }
 
 impl World {
-    /// Returns a cluster that has a leader and acknowledged commands. The machine with the index `slow` and the spare have slow clocks.
+    /// Returns a cluster that has a leader and acknowledged commands. The machine with the index
+    /// `slow` and the spare have slow clocks.
     pub(crate) fn new(slow: usize) -> Self {
         let mut world = Self {
             hosts: Vec::new(),
@@ -159,7 +171,8 @@ impl World {
         self.boot(self.hosts.len() - 1);
     }
 
-    /// Starts a new process on the machine with the index `at`. With a retired disk, the process doesn't start.
+    /// Starts a new process on the machine with the index `at`. With a retired disk, the process
+    /// doesn't start.
     fn boot(&mut self, at: usize) {
         self.boots += 1;
         let host = Arc::make_mut(&mut self.hosts[at]);
@@ -188,8 +201,9 @@ impl World {
         faults.extend((0..count).filter(|_| count == SPARE).map(Fault::Replace));
         for code in 0..=u8::MAX {
             let rings = [0, 2, 4, 6].map(|shift| code >> shift & 3);
-            // Equivalent numberings of one partition are skipped: a ring's number is at most one more than all earlier numbers. And no ring
-            // may have two machines with the same node id.
+            // Equivalent numberings of one partition are skipped: a ring's number is at most one
+            // more than all earlier numbers. And no ring may have two machines with the same node
+            // id.
             let is_possible = (0..count).all(|at| {
                 let is_twin = |other: usize| {
                     rings[other] == rings[at]
@@ -207,7 +221,8 @@ impl World {
         faults
     }
 
-    /// Returns the indexes of all machines in the same ring as the machine `at`, including `at` itself.
+    /// Returns the indexes of all machines in the same ring as the machine `at`, including `at`
+    /// itself.
     fn ring_members(&self, at: usize, rings: [u8; 4]) -> Vec<usize> {
         (0..self.hosts.len())
             .filter(|other| rings[*other] == rings[at])
@@ -237,7 +252,8 @@ impl World {
             Fault::Replace(at) => {
                 let changed = [self.ring_members(at, self.rings), vec![SPARE]].concat();
                 self.add_host(self.hosts[at].machine.node, RATES[0]);
-                // The old machine moves to ring 3, which is free because three machines only use the numbers 0 to 2.
+                // The old machine moves to ring 3, which is free because three machines only use
+                // the numbers 0 to 2.
                 (self.rings[SPARE], self.rings[at]) = (self.rings[at], 3);
                 self.form_rings(changed);
             }
@@ -297,7 +313,8 @@ impl World {
         self.now >= self.end || self.judge.violation.is_some()
     }
 
-    /// Gives the next machine that has work a turn, or else advances the clock. Returns false once the cluster has settled.
+    /// Gives the next machine that has work a turn, or else advances the clock. Returns false once
+    /// the cluster has settled.
     pub(crate) fn step(&mut self) -> bool {
         let count = self.hosts.len();
         let running = (0..count).map(|it| (self.next + it) % count);
@@ -315,7 +332,8 @@ impl World {
         !self.is_settled()
     }
 
-    /// Lets a machine finish the work on its disk, and handle all that has arrived. What it sends and saves waits for later turns.
+    /// Lets a machine finish the work on its disk, and handle all that has arrived. What it sends
+    /// and saves waits for later turns.
     fn turn(&mut self, at: usize) {
         let (now, host) = (self.now, Arc::make_mut(&mut self.hosts[at]));
         let local = host.local(now);
@@ -362,7 +380,8 @@ impl World {
         }
     }
 
-    /// Sends a datagram from the machine with the index `from` to the node with the id `to`, subject to the current fault.
+    /// Sends a datagram from the machine with the index `from` to the node with the id `to`,
+    /// subject to the current fault.
     fn transmit(&mut self, from: usize, to: u32, bytes: Bytes) {
         let mut mates = self.ring_members(from, self.rings).into_iter();
         let Some(at) = mates.find(|at| self.hosts[*at].machine.node == to) else {
@@ -379,7 +398,8 @@ impl World {
         host.datagrams.push_back((self.now + delay, bytes));
     }
 
-    /// Tells all members of a group in the ring of the machine `from` that this machine has joined or left the group.
+    /// Tells all members of a group in the ring of the machine `from` that this machine has joined
+    /// or left the group.
     fn change_group(&mut self, from: usize, request: RingRequest) {
         let (RingRequest::Join(group) | RingRequest::Leave(group)) = request;
         let host = Arc::make_mut(&mut self.hosts[from]);
@@ -396,7 +416,8 @@ impl World {
         }
     }
 
-    /// Returns true if another machine has become the sequencer while the first machine is slow or isolated, but still in the ring.
+    /// Returns true if another machine has become the sequencer while the first machine is slow or
+    /// isolated, but still in the ring.
     pub(crate) fn has_replaced_sick_sequencer(&self) -> bool {
         let (Some(Fault::Limp(0) | Fault::Isolate(0)), true) = (self.fault, self.boots == 3) else {
             return false;

@@ -1,6 +1,7 @@
 //! Turns a [`Subject`] and a seed into a simulation, and runs it.
 //!
-//! A scenario or a script becomes a `Case`, adapted to the user's corosync.conf if there is one. A random schedule becomes a `Plan`.
+//! A scenario or a script becomes a `Case`, adapted to the user's corosync.conf if there is one. A
+//! random schedule becomes a `Plan`.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,12 +23,13 @@ use crate::subject::{SCRIPT, Subject};
 
 /// Default virtual time after the last command of a script.
 const RUN_ON_DEFAULT: Duration = Duration::from_secs(30);
-/// The number of token timeouts in which links come up and a ring settles. A scenario runs longer by as much if the user's token timeout is
-/// longer than the scenario's own.
+/// The number of token timeouts in which links come up and a ring settles. A scenario runs longer
+/// by as much if the user's token timeout is longer than the scenario's own.
 const SETTLING_TOKENS: u32 = 10;
 /// Hint for errors about commands.
 const COMMANDS: &str = "`ringwright sim commands` shows all commands with an example of each";
-/// The only key that scenarios can remove from their corosync.conf themselves; their expectations then adapt.
+/// The only key that scenarios can remove from their corosync.conf themselves; their expectations
+/// then adapt.
 const TWO_NODE: &str = "two_node";
 
 impl Subject {
@@ -65,7 +67,8 @@ impl Subject {
         run
     }
 
-    /// Runs a seed of the scenario `master1` with each remedy. Returns nothing for other subjects, other files, or ringwright.
+    /// Runs a seed of the scenario `master1` with each remedy. Returns nothing for other subjects,
+    /// other files, or ringwright.
     pub(crate) fn run_with_remedies<W: World>(&self, seed: u64) -> Vec<(&'static str, Run)> {
         let is_as_reported = self.name == MASTER1.name
             && self.implementation != Implementation::Ringwright
@@ -80,7 +83,8 @@ impl Subject {
             .collect()
     }
 
-    /// Describes when a sweep over these seeds counts the results; the time of a repair may depend on the seed.
+    /// Describes when a sweep over these seeds counts the results; the time of a repair may depend
+    /// on the seed.
     pub fn counted_at(&self, seeds: &Range<u64>) -> Result<String, Failure> {
         let cases = seeds.clone().take(2).map(|seed| self.case(seed));
         let cases: Vec<Case> = cases
@@ -99,7 +103,8 @@ impl Subject {
         })
     }
 
-    /// Returns a scenario's case. With the user's own files, only its script is kept, because its expectations no longer apply.
+    /// Returns a scenario's case. With the user's own files, only its script is kept, because its
+    /// expectations no longer apply.
     fn scenario_case(&self, scenario: &Scenario, seed: u64) -> Result<Case, Failure> {
         let two_node = !self.without.iter().any(|key| key == TWO_NODE);
         let options = Options {

@@ -1,10 +1,10 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! The code that `ringwright sim run` shares with a plain `cargo run`. A [`Subject`] says what to simulate, and [`run()`] shows one seed of
-//! it.
+//! The code that `ringwright sim run` shares with a plain `cargo run`. A [`Subject`] says what to
+//! simulate, and [`run()`] shows one seed of it.
 //!
-//! "The report" in these modules is the public bug report of a split cluster that the scenarios are modelled on; its three machines and its
-//! corosync.conf are the default cluster.
+//! "The report" in these modules is the public bug report of a split cluster that the scenarios are
+//! modelled on; its three machines and its corosync.conf are the default cluster.
 
 pub mod bench;
 mod case;

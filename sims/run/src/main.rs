@@ -36,7 +36,8 @@ struct CommandLine {
     /// List every event of master1's start, instead of telling its story
     #[arg(long)]
     timeline: bool,
-    /// The version of corosync that FILE is for, such as 2.4.3 [default: the newest that accepts it]
+    /// The version of corosync that FILE is for, such as 2.4.3 [default: the newest that accepts
+    /// it]
     #[arg(long, value_name = "VERSION")]
     corosync: Option<CorosyncVersion>,
     #[command(flatten)]
@@ -54,7 +55,8 @@ fn examples_and_scenarios() -> String {
     text + "\n\nWhere a message names the program `ringwright`, use `cargo run -p ringwright-explain --`,\nor for `check`, `cargo run -p ringwright-daemon --bin ringwright --`."
 }
 
-/// Returns true if an argument names a file and not a scenario. A mistyped path counts too, so that its error speaks of a file.
+/// Returns true if an argument names a file and not a scenario. A mistyped path counts too, so that
+/// its error speaks of a file.
 fn is_file(argument: &str) -> bool {
     let is_scenario = SubjectKind::all().any(|kind| kind.name() == argument);
     let is_path = argument == "-" || argument.contains(['.', '/', '\\']);

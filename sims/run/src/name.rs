@@ -1,4 +1,5 @@
-//! Resolves the name on the command line of `ringwright sim` to a scenario or a kind of random schedule.
+//! Resolves the name on the command line of `ringwright sim` to a scenario or a kind of random
+//! schedule.
 //!
 //! A unique prefix is enough, and a misspelt name gets a suggestion.
 

@@ -1,4 +1,5 @@
-//! The command-line options of a simulation. The doc comments on the fields are the text of `--help`.
+//! The command-line options of a simulation. The doc comments on the fields are the text of
+//! `--help`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +14,8 @@ pub struct RunOptions {
     /// What is simulated.
     #[command(flatten)]
     pub subject_options: SubjectOptions,
-    /// Seed for everything random; decimal, or hexadecimal such as 0x5eed [default: 0; for master1, the reported day]
+    /// Seed for everything random; decimal, or hexadecimal such as 0x5eed [default: 0; for master1,
+    /// the reported day]
     #[arg(long, value_parser = number)]
     pub seed: Option<u64>,
     /// Print the timeline as one JSON object
@@ -56,23 +58,28 @@ impl RunOptions {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("subject").args(["name", "script"]).required(true))]
 pub struct SubjectOptions {
-    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `swarm` generate random faults instead, for ringwright only
+    /// Scenario, or the beginning of its name, such as gap-alone; `random` and `swarm` generate
+    /// random faults instead, for ringwright only
     pub name: Option<String>,
-    /// Script instead of a scenario: a file, `-`, or the script itself; see `ringwright sim commands`
+    /// Script instead of a scenario: a file, `-`, or the script itself; see
+    /// `ringwright sim commands`
     #[arg(long, value_name = "FILE|TEXT")]
     pub script: Option<String>,
-    /// corosync.conf of the machines, instead of the scenarios' own; NODE=FILE for a single machine. A scenario's master1 is the first node
-    /// of its nodelist, master2 the second, master3 all others
+    /// corosync.conf of the machines, instead of the scenarios' own; NODE=FILE for a single
+    /// machine. A scenario's master1 is the first node of its nodelist, master2 the second, master3
+    /// all others
     #[arg(long = "conf", value_name = "FILE")]
     pub confs: Vec<String>,
     /// File for the script's command `file`
     #[arg(long = "file", value_name = "NAME=FILE")]
     pub files: Vec<String>,
-    /// Implementation to run: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7 or ringwright [default: the newest of the
-    /// scenario's, of corosync with --conf; corosync-2.4.3 for master1; ringwright for a script]
+    /// Implementation to run: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7 or ringwright
+    /// [default: the newest of the scenario's, of corosync with --conf; corosync-2.4.3 for master1;
+    /// ringwright for a script]
     #[arg(long = "as", value_name = "PROGRAM")]
     pub implementation: Option<Implementation>,
-    /// Simulation engine: step (an event queue) or turmoil (the production loop on simulated hosts) [default: step]
+    /// Simulation engine: step (an event queue) or turmoil (the production loop on simulated hosts)
+    /// [default: step]
     #[arg(long)]
     pub engine: Option<Engine>,
     /// Remove the lines of a key, such as `two_node`, from corosync.conf

@@ -9,7 +9,8 @@ use ringwright_totem::NodeId;
 /// The fewest nodes that a scenario can run on. With two nodes, no node has the role of node 3.
 const NODES_MIN: usize = 2;
 
-/// A nodelist. Its first node is the scenario's node 1, the second is node 2, and all others are node 3.
+/// A nodelist. Its first node is the scenario's node 1, the second is node 2, and all others are
+/// node 3.
 pub(crate) struct Roles(Vec<NodeId>);
 
 impl Roles {
@@ -33,7 +34,8 @@ impl Roles {
         }
     }
 
-    /// Rewrites a script for this nodelist. A command for node 3 is repeated for each node that has that role.
+    /// Rewrites a script for this nodelist. A command for node 3 is repeated for each node that has
+    /// that role.
     pub(crate) fn script(&self, script: &Script) -> Script {
         let commands = script.iter().flat_map(|(at, command)| {
             let commands = self.commands(command).into_iter();

@@ -1,4 +1,5 @@
-//! `ringwright sim run`: simulates a single seed, and shows what happened and whether that was expected.
+//! `ringwright sim run`: simulates a single seed, and shows what happened and whether that was
+//! expected.
 //!
 //! The output is text or JSON, and optionally an HTML page or an SVG picture.
 
@@ -26,7 +27,8 @@ const BAD: Style = AnsiColor::BrightRed.on_default().bold();
 /// The caveat that is printed after the remedies of the scenario `master1`.
 const NOT_PROVEN: &str = "A second owner of the address is the report's most likely cause, not a proven one: it has no logs.";
 
-/// Runs a seed on the engine `W` and shows the result; the exit status tells whether it was as expected.
+/// Runs a seed on the engine `W` and shows the result; the exit status tells whether it was as
+/// expected.
 pub fn run<W: World>(subject: &Subject, output: &RunOptions) -> Outcome {
     let seed = output.seed.unwrap_or_else(|| subject.default_seed());
     let mut report = Report::simulate::<W>(subject, seed)?;
@@ -148,7 +150,8 @@ impl Report {
         text::result(&self.run.timeline, self.subject.has_report_machines())
     }
 
-    /// Prints how the same seed of `master1` ends with each remedy, and the commands for other interesting seeds.
+    /// Prints how the same seed of `master1` ends with each remedy, and the commands for other
+    /// interesting seeds.
     fn print_remedies(&self, out: &mut dyn Write) -> std::io::Result<()> {
         writeln!(out, "{BOLD}The same start{BOLD:#}")?;
         for (remedy, [groups, address]) in &self.remedied {
@@ -213,7 +216,8 @@ impl Report {
             };
             writeln!(out, "{style}{word}{style:#}  {line}")?;
         }
-        // A split brain that corosync.conf permits breaks no property, and a scenario may expect it. The user must still see it.
+        // A split brain that corosync.conf permits breaks no property, and a scenario may expect
+        // it. The user must still see it.
         let alarms = story::alarms(&self.run.timeline);
         let has_two_holders = story::holders(&self.run.timeline)
             .iter()

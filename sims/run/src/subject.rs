@@ -1,7 +1,7 @@
 //! The subject of `ringwright sim`: everything that defines a simulation except the seed.
 //!
-//! It is built and validated from the command line. It is also stored in the result of a sweep, so that `merge` can compare the parts and
-//! run example seeds again.
+//! It is built and validated from the command line. It is also stored in the result of a sweep, so
+//! that `merge` can compare the parts and run example seeds again.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -29,7 +29,8 @@ const BYTES_MAX: u64 = 1 << 20;
 /// Returns the content of the file with a given name.
 type Reader<'a> = &'a dyn Fn(&str) -> Result<String, Failure>;
 
-/// Everything needed to run a seed. Contains the content of all files, so that it can be moved to other machines.
+/// Everything needed to run a seed. Contains the content of all files, so that it can be moved to
+/// other machines.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Subject {
     /// Name of a scenario or of a kind of schedule, or `script`.
@@ -63,8 +64,8 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// Reads the specified files, and rejects invalid combinations of options. `program` is how the user starts a run, such as
-    /// [`SIM_RUN`](crate::SIM_RUN).
+    /// Reads the specified files, and rejects invalid combinations of options. `program` is how the
+    /// user starts a run, such as [`SIM_RUN`](crate::SIM_RUN).
     pub fn from_args(given: &SubjectOptions, program: &str) -> Result<Self, Failure> {
         Self::with_reader(given, program, &read)
     }
@@ -136,7 +137,8 @@ impl Subject {
         Ok(())
     }
 
-    /// Checks that the file for all machines defines them. If it doesn't, reports the first error in it, which may be the cause.
+    /// Checks that the file for all machines defines them. If it doesn't, reports the first error
+    /// in it, which may be the cause.
     fn check_conf(&self, path: &str) -> Result<(), Failure> {
         let text = self.conf.as_deref().unwrap_or_default();
         let parsed = ringwright_conf::parse(path, text);
@@ -200,7 +202,8 @@ impl Subject {
         self.conf.is_none() && self.schedule().is_none()
     }
 
-    /// Returns the seed that runs if none is given: for `master1`, one that reproduces the reported split.
+    /// Returns the seed that runs if none is given: for `master1`, one that reproduces the reported
+    /// split.
     pub fn default_seed(&self) -> u64 {
         if self.name == MASTER1.name {
             REPORTED_DAY
@@ -231,7 +234,8 @@ impl Subject {
     }
 }
 
-/// Returns the requested implementation; by default, the newest one that the scenario supports, preferably corosync with custom files.
+/// Returns the requested implementation; by default, the newest one that the scenario supports,
+/// preferably corosync with custom files.
 fn implementation(
     kind: Option<SubjectKind>,
     wanted: Option<Implementation>,
@@ -303,7 +307,8 @@ fn read(path: &str) -> Result<String, Failure> {
     Ok(text)
 }
 
-/// Returns the command that repeats the run, with all relevant options, and only the name where that is enough.
+/// Returns the command that repeats the run, with all relevant options, and only the name where
+/// that is enough.
 fn command(program: &str, given: &SubjectOptions, subject: &Subject) -> String {
     let mut line = program.to_owned();
     match &given.script {

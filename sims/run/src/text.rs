@@ -1,6 +1,7 @@
 //! Prints the timeline of one simulation on the terminal: events, final states and lost datagrams.
 //!
-//! The wording comes from `crate::pages::story`; this module does the layout and colours for `ringwright sim run`.
+//! The wording comes from `crate::pages::story`; this module does the layout and colours for
+//! `ringwright sim run`.
 
 use std::io::{self, Write};
 
@@ -20,8 +21,8 @@ const PLAIN: Style = Style::new();
 /// Minimum width of the name column.
 const NAME: usize = 8;
 
-/// Prints the events with time, node and description. Without `all`, leaves out steps of the ring protocol and messages of
-/// processes.
+/// Prints the events with time, node and description. Without `all`, leaves out steps of the ring
+/// protocol and messages of processes.
 pub(crate) fn print_story(out: &mut dyn Write, timeline: &Timeline, all: bool) -> io::Result<()> {
     let names = timeline.lanes.iter().map(|lane| lane.name.chars().count());
     let name_width = names.max().unwrap_or(0).max(NAME);
@@ -82,8 +83,8 @@ pub(crate) fn print_final_states(out: &mut dyn Write, timeline: &Timeline) -> io
     Ok(())
 }
 
-/// Describes the end of a run in two sentences: the groups of nodes, and who has the floating address. Nodes are given by name if `by_name`
-/// is true, and otherwise by id.
+/// Describes the end of a run in two sentences: the groups of nodes, and who has the floating
+/// address. Nodes are given by name if `by_name` is true, and otherwise by id.
 pub fn result(timeline: &Timeline, by_name: bool) -> [String; 2] {
     let call = |&node: &u32| {
         if by_name {

@@ -210,7 +210,8 @@ fn a_missing_file_and_the_other_engine_are_refused_by_name() {
     assert!(status == 1 && text.contains("engine turmoil"), "{text}");
 }
 
-/// Runs a scenario on a file with this many nodes and this token timeout in ms, from whose end `cut` bytes are missing.
+/// Runs a scenario on a file with this many nodes and this token timeout in ms, from whose end
+/// `cut` bytes are missing.
 fn on_own_file(scenario: &str, nodes: u8, token: u32, cut: usize) -> String {
     let conf = conf(nodes, &format!("token: {token}"), "");
     let directory = tempfile::tempdir().unwrap();

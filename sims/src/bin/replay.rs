@@ -1,7 +1,7 @@
 //! A command-line tool for randomly generated fault schedules.
 //!
-//! With `--seed`, it prints every event of one run, which is how a failing test is debugged. With `--seeds`, it runs a range of seeds and
-//! prints those that fail.
+//! With `--seed`, it prints every event of one run, which is how a failing test is debugged. With
+//! `--seeds`, it runs a range of seeds and prints those that fail.
 
 use std::io::{self, Write};
 use std::process::ExitCode;
@@ -24,7 +24,8 @@ A number may be hexadecimal, as 0x5eed. --engine turmoil runs the production cod
 struct Options {
     /// The seeds to run.
     seeds: std::ops::Range<u64>,
-    /// True for `--seeds`, which only prints failures; false for `--seed`, which prints the whole run.
+    /// True for `--seeds`, which only prints failures; false for `--seed`, which prints the whole
+    /// run.
     sweep: bool,
     /// The number of nodes; `None` derives it from each seed.
     nodes: Option<u32>,
@@ -53,7 +54,8 @@ fn main() -> ExitCode {
     };
     match good {
         Ok(true) => ExitCode::SUCCESS,
-        // An `Err` is a failed write, usually because the reader has closed the pipe, as `| head` does.
+        // An `Err` is a failed write, usually because the reader has closed the pipe, as `| head`
+        // does.
         Ok(false) | Err(_) => ExitCode::FAILURE,
     }
 }

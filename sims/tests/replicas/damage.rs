@@ -1,4 +1,5 @@
-//! Tries every combination of damage on three disks, and compares the outcome with the table in `docs/embedding/replicas.md`.
+//! Tries every combination of damage on three disks, and compares the outcome with the table in
+//! `docs/embedding/replicas.md`.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -39,7 +40,8 @@ fn promise(disks: [Damage; 3]) -> &'static str {
     }
 }
 
-/// Commits two texts that the backups have, and three more without the host that is behind. Returns the backups.
+/// Commits two texts that the backups have, and three more without the host that is behind. Returns
+/// the backups.
 fn write(lab: &mut Lab, text: &str, behind: Option<u32>) -> Vec<Files> {
     let lists = lab.lists::<3>();
     let writer = lists.iter().find(|it| Some(it.0) != behind).unwrap();

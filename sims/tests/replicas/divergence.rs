@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::own_store::{Database, text};
 use super::{HostReplica, Lab};
 
-/// Returns three stores with one command, after which the sequencer's store was damaged. The sequencer comes first.
+/// Returns three stores with one command, after which the sequencer's store was damaged. The
+/// sequencer comes first.
 fn with_damaged_sequencer(
     lab: &mut Lab,
     databases: &[Database; 3],

@@ -1,7 +1,8 @@
 //! Tests with recorded files: every release must read the files in `format-2`, and must leave files
 //! that it can't read as they are.
 //!
-//! Never record a released format again. For a new format, `RINGWRIGHT_RECORD=1` writes a new directory.
+//! Never record a released format again. For a new format, `RINGWRIGHT_RECORD=1` writes a new
+//! directory.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -19,7 +20,8 @@ fn recordings(format: u8) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/replicas/format-{format}"))
 }
 
-/// Returns a single node that has had a leadership, a skipped command, a request id and a backup, and has been restarted.
+/// Returns a single node that has had a leadership, a skipped command, a request id and a backup,
+/// and has been restarted.
 fn used_node() -> Lab {
     let mut lab = Lab::single(1);
     let [list] = lab.lists();

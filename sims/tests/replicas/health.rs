@@ -1,4 +1,5 @@
-//! Faults that leave a node running but unable to serve: what it then owns, what its readiness says, and which alert fires.
+//! Faults that leave a node running but unable to serve: what it then owns, what its readiness
+//! says, and which alert fires.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -112,7 +113,8 @@ impl Scraped {
         }
     }
 
-    /// Lets the fault last, and has Prometheus evaluate the rules: no alert may be pending before the fault, and these must fire after it.
+    /// Lets the fault last, and has Prometheus evaluate the rules: no alert may be pending before
+    /// the fault, and these must fire after it.
     fn assert_fires(mut self, alerts: &[&str]) {
         self.scrape(8);
         let rules = concat!(

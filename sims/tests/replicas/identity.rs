@@ -1,4 +1,5 @@
-//! Tests of the cluster id and of disk identities: replaced machines, wiped founders and neighbouring clusters.
+//! Tests of the cluster id and of disk identities: replaced machines, wiped founders and
+//! neighbouring clusters.
 
 use std::time::Duration;
 
@@ -90,7 +91,8 @@ fn the_replicas_of_a_retired_node_give_the_reason() {
     );
 }
 
-/// The disks of all three hosts are cloned, and the clones serve. Then host 3 of the original boots with its clone's disk.
+/// The disks of all three hosts are cloned, and the clones serve. Then host 3 of the original boots
+/// with its clone's disk.
 #[test]
 fn a_disk_from_a_clone_of_the_cluster_disables_no_healthy_node() {
     let mut lab = Lab::new(3, 1);
@@ -196,7 +198,8 @@ fn founders_with_their_first_list_stay_a_majority_and_listen_for_the_others() {
     lab.until_quorate(1, 5);
 }
 
-/// Hosts 4 to 6 are another cluster. Host 6 has the address at which the first cluster looks for its node 3.
+/// Hosts 4 to 6 are another cluster. Host 6 has the address at which the first cluster looks for
+/// its node 3.
 #[test]
 fn a_neighbour_with_the_same_key_is_ignored() {
     let start = |me, hosts: [&str; 3]| {

@@ -1,6 +1,7 @@
 //! Tests of replicas on the production code, under damaged disks and operator actions.
 //!
-//! This module has the shared harness: a [`Lab`] of turmoil hosts that each run a node, and a replicated [`List`].
+//! This module has the shared harness: a [`Lab`] of turmoil hosts that each run a node, and a
+//! replicated [`List`].
 
 mod changes;
 mod cluster;
@@ -39,7 +40,8 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use turmoil::Sim;
 
-/// The replicated state of these tests: texts in the order in which they were committed. The text `boom` makes `apply` panic.
+/// The replicated state of these tests: texts in the order in which they were committed. The text
+/// `boom` makes `apply` panic.
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct List(Vec<String>);
 
@@ -271,7 +273,8 @@ impl Lab {
         self.on(caller, async move |node| node.remove_peer(id).await)
     }
 
-    /// Returns the names of the files that the replica `list` has on a host, without their common beginning.
+    /// Returns the names of the files that the replica `list` has on a host, without their common
+    /// beginning.
     fn files(&self, id: u32) -> Vec<String> {
         let disk = self.hosts.disk(&name(id));
         disk.flush();

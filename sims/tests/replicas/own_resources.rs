@@ -17,7 +17,8 @@ use super::{Lab, name, plain_builder};
 struct Record {
     /// Each start, stop and fencing, such as `start ip 1`.
     calls: Vec<String>,
-    /// For each resource, the highest token that has acted, its node, and the time of its last action.
+    /// For each resource, the highest token that has acted, its node, and the time of its last
+    /// action.
     actors: BTreeMap<&'static str, (u64, u32, Duration)>,
     /// The first action of a holder after its successor had begun.
     overlap: Option<String>,
@@ -73,7 +74,8 @@ impl World {
         self.0.lock().unwrap()
     }
 
-    /// Notes an action. Two holders at once, or a token that falls, make an action follow an action with a higher token.
+    /// Notes an action. Two holders at once, or a token that falls, make an action follow an action
+    /// with a higher token.
     fn act(&self, name: &'static str, me: u32, token: u64) {
         let (mut record, now) = (self.record(), turmoil::sim_elapsed().unwrap());
         if let Some((last, node, _)) = record.actors.insert(name, (token, me, now))
@@ -495,7 +497,8 @@ fn search_for_two_holders_or_none<N>(
             });
         }
         trial.run(&mut sim)?;
-        // The merge of two rings, and the four ordered steps of the move back to node 2, take many rotations of the token.
+        // The merge of two rings, and the four ordered steps of the move back to node 2, take many
+        // rotations of the token.
         let end = sim.elapsed() + trial.latency() * count * 20;
         while sim.elapsed() < end {
             sim.step()?;

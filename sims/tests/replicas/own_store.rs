@@ -1,4 +1,5 @@
-//! Tests of a replica whose state lives in the application's own database, instead of in the replica's snapshots.
+//! Tests of a replica whose state lives in the application's own database, instead of in the
+//! replica's snapshots.
 
 use std::io::{self, Read, Write};
 use std::sync::{Arc, Mutex};
@@ -164,7 +165,8 @@ fn a_retry_after_a_restart_is_not_applied_again_and_gets_the_reply_that_the_stor
         [1, 2, 3].map(|id| lab.open(id, WithStorage(databases[id as usize - 1].clone())))
     };
     let before = open(&mut lab);
-    // The last snapshot is made before the request, so the replicas have to repeat the request from their logs.
+    // The last snapshot is made before the request, so the replicas have to repeat the request from
+    // their logs.
     for _ in 0..6 {
         lab.add(&before[0], "a").unwrap();
     }
@@ -284,7 +286,8 @@ fn a_corrected_release_does_not_apply_a_command_that_was_skipped_in_its_absence(
     assert_eq!(text(&mut lab, &third), "ab");
 }
 
-/// The database's next release, which hasn't changed the schema yet. The number is the version that it gives its snapshots.
+/// The database's next release, which hasn't changed the schema yet. The number is the version that
+/// it gives its snapshots.
 struct Upgraded(Database, u32);
 
 impl Storage for Upgraded {
@@ -314,7 +317,8 @@ impl Storage for Upgraded {
     }
 }
 
-/// Writes `a` to `N` stores, and reboots all hosts. Then it starts a bare majority with the next release, and writes `b`.
+/// Writes `a` to `N` stores, and reboots all hosts. Then it starts a bare majority with the next
+/// release, and writes `b`.
 fn upgrade_majority<const N: usize>(
     lab: &mut Lab,
     databases: &[Database; N],

@@ -1,5 +1,5 @@
-//! Tests of what a long-running service needs from its replicas: surviving bugs in `apply`, rolling upgrades, backups, and a majority that
-//! doesn't wait for slow nodes.
+//! Tests of what a long-running service needs from its replicas: surviving bugs in `apply`, rolling
+//! upgrades, backups, and a majority that doesn't wait for slow nodes.
 
 use std::cell::Cell;
 use std::io;
@@ -44,7 +44,8 @@ thread_local! {
     static CALLS: Cell<u32> = const { Cell::new(0) };
 }
 
-/// A state that isn't deterministic: each replica stores a different number for `random`, and only the first replica panics at `odd`.
+/// A state that isn't deterministic: each replica stores a different number for `random`, and only
+/// the first replica panics at `odd`.
 #[derive(Default, Serialize, Deserialize)]
 struct Uneven(Vec<String>);
 

@@ -1,5 +1,5 @@
-//! Tests that a majority is enough: a slow or paused node hardly delays the healthy nodes, and the sequencer's role moves away from it. All
-//! times are simulated.
+//! Tests that a majority is enough: a slow or paused node hardly delays the healthy nodes, and the
+//! sequencer's role moves away from it. All times are simulated.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -226,7 +226,8 @@ fn the_tenth_sequencer_that_dies_is_replaced_as_fast_as_the_first() {
         lab.reboot(id);
         lists[at] = lab.open(id, List::default());
         lab.add(&lists[at], "back").unwrap();
-        // The limit only holds once the ring has lost the sequencer, which a ring that is still forming takes longer to do.
+        // The limit only holds once the ring has lost the sequencer, which a ring that is still
+        // forming takes longer to do.
         lab.until(|lab| lists.iter().all(|it| lab.status(it).members.len() == 3));
     }
 }
@@ -317,7 +318,8 @@ fn a_node_that_is_behind_fetches_faster_than_commands_arrive() {
     lab.add(&lists[0], "first").unwrap();
     lab.move_away(3, ms(100));
     lab.sim.crash(name(3));
-    // 150 KB a second are three times as much as parts of the usual size and their pauses carry over this distance.
+    // 150 KB a second are three times as much as parts of the usual size and their pauses carry
+    // over this distance.
     let writer = lists[0].1.clone();
     lab.begin(1, async move |_| {
         loop {

@@ -1,4 +1,5 @@
-//! Tests of the agreed time and of timers. That time never runs fast is a property of the search: see `ledger.rs`.
+//! Tests of the agreed time and of timers. That time never runs fast is a property of the search:
+//! see `ledger.rs`.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Clients that send more than the links can carry must not make a lease expire, or hold up the resource manager.
+//! Clients that send more than the links can carry must not make a lease expire, or hold up the
+//! resource manager.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use ringwright_sims::{Rng, ScriptedCluster};
 use super::patience::{assert_held, managed, run};
 use super::{ADDRESS, configuration};
 
-/// Returns a cluster with the address on node 1, whose links all carry `rate` kbit/s, and such a link.
+/// Returns a cluster with the address on node 1, whose links all carry `rate` kbit/s, and such a
+/// link.
 fn narrow(all: &[u32], transport: &str, rate: u32) -> (ScriptedCluster, Link) {
     let totem = format!("transport: {transport}");
     let mut c = ScriptedCluster::started(managed(all[all.len() - 1], &totem, &[]));
@@ -20,7 +22,8 @@ fn narrow(all: &[u32], transport: &str, rate: u32) -> (ScriptedCluster, Link) {
     (c, link)
 }
 
-/// A test in which the latency to the last node rises for a while, twice, while senders keep the links busy.
+/// A test in which the latency to the last node rises for a while, twice, while senders keep the
+/// links busy.
 #[derive(Clone, Copy, Debug)]
 struct LatencySpike {
     nodes: u32,
@@ -57,7 +60,8 @@ impl LatencySpike {
     }
 }
 
-/// The ring once sent as much as the higher latency allows before the leases had grown, and mistook a falling latency for spare bandwidth.
+/// The ring once sent as much as the higher latency allows before the leases had grown, and mistook
+/// a falling latency for spare bandwidth.
 #[apply(on_both_engines!)]
 fn a_distance_that_changes_under_load_costs_no_address() {
     for (one_way_millis, len) in [(280, 2000), (500, 6000)] {

@@ -63,7 +63,8 @@ fn terms_increase_even_if_ring_sequences_restart() {
     assert!(c.manager(1).shared().config.term() > before);
 }
 
-/// A node that stops leaves the managers' group first, and then the ring. The quorum in between must not count for the next ring.
+/// A node that stops leaves the managers' group first, and then the ring. The quorum in between
+/// must not count for the next ring.
 #[apply(on_both_engines!)]
 fn a_ring_without_quorum_begins_no_term() {
     for (leaving, staying) in [(1, 2), (2, 1)] {
@@ -207,7 +208,8 @@ fn a_node_that_starts_takes_the_newest_configuration() {
 
 #[apply(on_both_engines!)]
 fn a_configuration_of_another_cluster_replaces_nothing() {
-    // The foreign configuration loses whatever its term, version or age, even against a single member.
+    // The foreign configuration loses whatever its term, version or age, even against a single
+    // member.
     for (history, absent) in [(0, None), (1, None), (u64::MAX, None), (u64::MAX, Some(2))] {
         let mut c = settled(3);
         c.change(1, configuration(&[], ADDRESS)).unwrap();
@@ -359,7 +361,8 @@ fn a_resource_is_shown_running_during_a_cleanup() {
     assert_eq!(c.holders("ClusterIP"), [1]);
 }
 
-/// The monitor's result and the cleanup cross on the ring: the others receive the result after the cleanup.
+/// The monitor's result and the cleanup cross on the ring: the others receive the result after the
+/// cleanup.
 #[apply(long_on_both_engines!)]
 fn a_concurrent_cleanup_keeps_the_monitor() {
     for delay in (150..250).map(|tenths| Duration::from_micros(tenths * 100)) {
@@ -428,7 +431,8 @@ fn a_managed_member_of_an_unmanaged_group_stays_stopped() {
     }
 }
 
-/// A node that stops leaves the managers' group before it leaves the ring. In between, it still has a vote, but stores nothing.
+/// A node that stops leaves the managers' group before it leaves the ring. In between, it still has
+/// a vote, but stores nothing.
 #[apply(on_both_engines!)]
 fn a_change_beside_a_stopping_node_is_stored_by_a_majority_or_refused() {
     let mut unsafe_answers = Vec::new();

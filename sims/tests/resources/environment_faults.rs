@@ -1,5 +1,6 @@
-//! Environment faults: problems around the nodes, such as slow or lying agents, as opposed to failures of machines and links. The random
-//! schedules in `random.rs` inject them. They are modelled on what happened on real hosts.
+//! Environment faults: problems around the nodes, such as slow or lying agents, as opposed to
+//! failures of machines and links. The random schedules in `random.rs` inject them. They are
+//! modelled on what happened on real hosts.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,24 +23,29 @@ pub(super) enum EnvironmentFault {
     SlowStarts,
     /// A resource has an address that belongs to a machine outside the cluster.
     ForeignAddress,
-    /// There is a fence device, and services that need it: one of them is a clone with a promoted instance.
+    /// There is a fence device, and services that need it: one of them is a clone with a promoted
+    /// instance.
     FenceDevice,
     /// No node knows the class of a resource.
     UnknownClass,
     /// An agent starts successfully, but its monitor reports that nothing is running.
     NeverRunning,
-    /// A process that resumes within its last lease announces an address that its host has released.
+    /// A process that resumes within its last lease announces an address that its host has
+    /// released.
     LateAnnouncements,
-    /// Clients that need conservative timeouts come and go, so that faults hit while leases change their length.
+    /// Clients that need conservative timeouts come and go, so that faults hit while leases change
+    /// their length.
     ChangingMode,
     /// Calls block on some machines for many seconds, and then go on.
     BlockingCalls,
-    /// Maintenance begins and ends, and leases change their length, so that faults hit while holders follow these options.
+    /// Maintenance begins and ends, and leases change their length, so that faults hit while
+    /// holders follow these options.
     ChangingOptions,
 }
 
 impl EnvironmentFault {
-    /// The faults that a cluster has to cope with. `LateAnnouncements` is left out: it simulates a bug, to test the checks.
+    /// The faults that a cluster has to cope with. `LateAnnouncements` is left out: it simulates a
+    /// bug, to test the checks.
     pub(super) const ALL: [Self; 9] = [
         Self::NoRestarts,
         Self::SlowStarts,
@@ -116,8 +122,8 @@ impl EnvironmentFaults {
         self.have(EnvironmentFault::ForeignAddress) || self.have(EnvironmentFault::NeverRunning)
     }
 
-    /// Returns a configuration with two addresses and the resources of the environment faults. The first address prefers this node, or is
-    /// stopped.
+    /// Returns a configuration with two addresses and the resources of the environment faults. The
+    /// first address prefers this node, or is stopped.
     pub(super) fn configuration(&self, preferred: u32, role: &str) -> Change {
         let more = self
             .configured
@@ -169,8 +175,8 @@ impl EnvironmentFaults {
         expected
     }
 
-    /// Applies the configuration for the environment faults. Parts that would be refused now are stored on disk, as if accepted by an older
-    /// version.
+    /// Applies the configuration for the environment faults. Parts that would be refused now are
+    /// stored on disk, as if accepted by an older version.
     pub(super) fn configure(&mut self, c: &mut ScriptedCluster) {
         let (new, old) = (self.all.iter(), EnvironmentFault::UnknownClass);
         self.configured = new.copied().filter(|it| *it != old).collect();
@@ -203,7 +209,8 @@ impl EnvironmentFaults {
         }
     }
 
-    /// Requests the configuration, and retries if there is no quorum. Returns the reason if it is refused.
+    /// Requests the configuration, and retries if there is no quorum. Returns the reason if it is
+    /// refused.
     pub(super) fn request_until_accepted(&self, c: &mut ScriptedCluster) -> Option<ChangeError> {
         for _ in 0..5 {
             let id = c.request(1, self.configuration(1, "Started"));

@@ -125,7 +125,8 @@ fn a_confirmation_is_no_report_of_a_device() {
     assert_eq!(past, [(n(2), true)]);
 }
 
-/// One broken device must not prevent an administrator from fencing another node, or from trying again.
+/// One broken device must not prevent an administrator from fencing another node, or from trying
+/// again.
 #[apply(on_both_engines!)]
 fn a_failed_request_to_fence_prevents_no_other() {
     let mut c = running(&device("p1", &[]));

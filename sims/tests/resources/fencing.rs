@@ -9,7 +9,8 @@ use ringwright_sims::{ScriptedCluster, Step};
 
 use super::{ADDRESS, actions, configuration, fencings, is_down, n, settled, start, started};
 
-/// Creates a fence device whose parameter `id` is its own id. Further parameters are given as `name=value`.
+/// Creates a fence device whose parameter `id` is its own id. Further parameters are given as
+/// `name=value`.
 pub(super) fn device(id: &str, parameters: &[&str]) -> String {
     let all = parameters.iter().enumerate().map(|(index, pair)| {
         let (name, value) = pair.split_once('=').unwrap();
@@ -156,7 +157,8 @@ fn break_agent(c: &mut ScriptedCluster, resource: &str) {
     c.environment().failing_actions.extend(both);
 }
 
-/// Otherwise broken agents would cause one healthy node after another to be fenced, as long as the nodes return.
+/// Otherwise broken agents would cause one healthy node after another to be fenced, as long as the
+/// nodes return.
 #[apply(on_both_engines!)]
 fn at_most_two_nodes_are_fenced_for_failed_stops() {
     let mut c = settled(3);
@@ -291,7 +293,8 @@ fn an_inert_device_fences_no_node() {
     )
     .unwrap();
     c.pass(Duration::from_secs(15));
-    // The node is still connected, so it wasn't fenced. Its resources aren't started elsewhere, and it remains a member.
+    // The node is still connected, so it wasn't fenced. Its resources aren't started elsewhere, and
+    // it remains a member.
     assert_eq!(
         c.manager(1).shared().nodes[&n(at)].presence,
         Presence::Member
@@ -404,7 +407,8 @@ fn a_paused_fencer_spares_a_returned_node() {
     }
 }
 
-/// Two nodes that can't reach each other can't be in one ring, so one of them is excluded. The others still receive from it.
+/// Two nodes that can't reach each other can't be in one ring, so one of them is excluded. The
+/// others still receive from it.
 #[apply(on_both_engines!)]
 fn an_excluded_node_gets_time_to_rejoin() {
     for (cut, fenced) in [(12, 0), (30, 1)] {

@@ -1,4 +1,5 @@
-//! Failovers while an unrelated node has a permanent fault, and faults that must not take an address from a healthy holder.
+//! Failovers while an unrelated node has a permanent fault, and faults that must not take an
+//! address from a healthy holder.
 
 use std::time::Duration;
 
@@ -29,7 +30,8 @@ fn lasting(kind: FaultKind, host: u32, rhythm: Option<DutyCycle>) -> Fault {
     }
 }
 
-/// Lets the holder, node 1, lose its power after the fault has lasted for `after`. Returns the cluster, and the time from then on.
+/// Lets the holder, node 1, lose its power after the fault has lasted for `after`. Returns the
+/// cluster, and the time from then on.
 fn fail_over(
     totem: &str,
     seed: u64,

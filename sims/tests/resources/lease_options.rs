@@ -1,5 +1,5 @@
-//! Options that change whether a running address has a lease, or how long that is. No node may rely on them before the holder has
-//! applied them.
+//! Options that change whether a running address has a lease, or how long that is. No node may rely
+//! on them before the holder has applied them.
 
 use std::time::Duration;
 
@@ -47,7 +47,8 @@ fn without_lease() -> [Change; 6] {
     ]
 }
 
-/// Returns a cluster in which node 1 has had the address on a lease, and then got this configuration.
+/// Returns a cluster in which node 1 has had the address on a lease, and then got this
+/// configuration.
 fn running_with(change: Change) -> ScriptedCluster {
     let mut c = settled(3);
     c.configure(ADDRESS).until("placed", |c| {
@@ -82,7 +83,8 @@ fn an_address_that_has_not_got_its_lease_yet_starts_elsewhere_only_after_fencing
         let mut c = running_with(change);
         c.environment().blocked.insert(1, Call::Action);
         c.configure(ADDRESS).pass(Duration::from_secs(1));
-        // The other nodes still remember that the address has no lease after the holder's next process, which dies before it has probed.
+        // The other nodes still remember that the address has no lease after the holder's next
+        // process, which dies before it has probed.
         start(c.crash(1), 1);
         c.until("three", |c| c.manager(1).is_quorate());
         c.crash(1).pass(Duration::from_mins(1));

@@ -187,7 +187,8 @@ fn a_holder_survives_the_loss_of_another_node() {
     }
 }
 
-/// A process is paused between the request to start the address and the start, and resumes when another node has the address.
+/// A process is paused between the request to start the address and the start, and resumes when
+/// another node has the address.
 #[apply(on_both_engines!)]
 fn a_start_permitted_before_a_revocation_is_cancelled() {
     let mut c = settled(3);
@@ -210,8 +211,9 @@ fn a_start_permitted_before_a_revocation_is_cancelled() {
     });
 }
 
-/// A restarted process finds its address, but its first renewal takes so long that the lease expires. A cleanup makes all nodes
-/// forget the address, so a plan starts it on another node. The first node once started it at the same time, without a plan.
+/// A restarted process finds its address, but its first renewal takes so long that the lease
+/// expires. A cleanup makes all nodes forget the address, so a plan starts it on another node. The
+/// first node once started it at the same time, without a plan.
 #[apply(on_both_engines!)]
 fn a_forgotten_address_is_only_started_by_a_plan() {
     let mut c = settled(3);
@@ -343,8 +345,8 @@ fn a_deleted_source_is_stopped_before_its_address() {
     }
 }
 
-/// When a default source address is removed, the kernel also removes the host's routes. So it has no lease, and stays until its
-/// node is fenced.
+/// When a default source address is removed, the kernel also removes the host's routes. So it has
+/// no lease, and stays until its node is fenced.
 #[apply(on_both_engines!)]
 fn a_default_source_address_has_no_lease() {
     let mut c = settled(3);
@@ -357,8 +359,8 @@ fn a_default_source_address_has_no_lease() {
     assert_eq!(c.verdict().unwrap_err().property, "one_holder");
 }
 
-/// A restarted process finds its address, and is away until the lease has expired. It once started the address again as soon as
-/// it had quorum, before it had heard where that was.
+/// A restarted process finds its address, and is away until the lease has expired. It once started
+/// the address again as soon as it had quorum, before it had heard where that was.
 ///
 /// An event loop is paused a tick later, when its first monitor is planned. That monitor misses the
 /// address after the pause, and the failure once had the address restarted on its new holder too.

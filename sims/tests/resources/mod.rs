@@ -1,5 +1,5 @@
-//! Tests of the resource manager on simulated clusters: where resources run, and above all that no two nodes hold the same one. This module
-//! has the helpers that the submodules share.
+//! Tests of the resource manager on simulated clusters: where resources run, and above all that no
+//! two nodes hold the same one. This module has the helpers that the submodules share.
 
 mod backlog;
 mod changes;
@@ -30,7 +30,8 @@ fn n(id: u32) -> NodeId {
     NodeId(id)
 }
 
-/// Returns the settings of nodes 1 to `count`, with a token timeout of a second. Failure detection is `fast`, whatever resources run.
+/// Returns the settings of nodes 1 to `count`, with a token timeout of a second. Failure detection
+/// is `fast`, whatever resources run.
 fn settings(count: u32, seed: u64) -> Settings {
     let mut settings = Settings::new(count, seed).with_resources();
     settings.timing = timing(count, None);

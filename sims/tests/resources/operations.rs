@@ -1,4 +1,5 @@
-//! Options of operations, reloads, and failures on request. The right answers are Pacemaker 2.1.5's.
+//! Options of operations, reloads, and failures on request. The right answers are Pacemaker
+//! 2.1.5's.
 
 use std::time::Duration;
 

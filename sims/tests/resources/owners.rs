@@ -1,4 +1,5 @@
-//! Tests of addresses that are or were used by another machine, and that no address is lost permanently.
+//! Tests of addresses that are or were used by another machine, and that no address is lost
+//! permanently.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -155,7 +156,8 @@ fn a_failed_address_stays_on_its_new_node() {
     c.until("placed", placed);
 }
 
-/// Three nodes in turn are asked to start the address, and are then paused for longer than its lease.
+/// Three nodes in turn are asked to start the address, and are then paused for longer than its
+/// lease.
 #[apply(on_both_engines!)]
 fn late_starts_dont_count_as_failures() {
     let mut c = running();
@@ -203,7 +205,8 @@ fn recorded_revocations_do_nothing() {
         (|c| c.isolate(&[1]), ScriptedCluster::heal, 0),
         (|c| c.freeze(1), |c| c.resume(1), 1),
         (|c| c.crash(1), |c| c.start(1, Store::Kept), 1),
-        // The attacker has two confirmations of this host by now, and the address must still wait for the lease.
+        // The attacker has two confirmations of this host by now, and the address must still wait
+        // for the lease.
         (|c| c.isolate(&[1]), ScriptedCluster::heal, 0),
     ];
     let mut c = settled(3);

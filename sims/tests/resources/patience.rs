@@ -1,5 +1,5 @@
-//! Tests that the length of leases adapts to the ring's failure detection mode and latency, and that services without a lease make the ring
-//! `patient`.
+//! Tests that the length of leases adapts to the ring's failure detection mode and latency, and
+//! that services without a lease make the ring `patient`.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Random schedules of faults and operator actions for the resource manager. No two nodes may ever hold the same resource, and all
-//! resources must run again in the end.
+//! Random schedules of faults and operator actions for the resource manager. No two nodes may ever
+//! hold the same resource, and all resources must run again in the end.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
@@ -18,11 +18,12 @@ use super::environment_faults::{EnvironmentFault, EnvironmentFaults};
 use super::totals::{Totals, lapses, starts};
 use super::{ADDRESS, configuration, is_down, n, nodes, quorums, restart, settings, timing};
 
-/// Number of schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and `RINGWRIGHT_SEED` the first seed.
+/// Number of schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and
+/// `RINGWRIGHT_SEED` the first seed.
 const SCHEDULES: u64 = 40;
 
-/// Time after the last fault within which everything must be placed: three rings of a lossless network, the lease and the wait
-/// for it, and the time for agents, generously rounded up.
+/// Time after the last fault within which everything must be placed: three rings of a lossless
+/// network, the lease and the wait for it, and the time for agents, generously rounded up.
 const PLACEMENT_LIMIT: Duration = Duration::from_secs(90);
 
 /// The time within which everything must be placed if no operator runs a cleanup.
@@ -97,7 +98,8 @@ impl RandomRun {
             log.push(description);
         }
         settings.clock_error = 10_000;
-        // Without pings, leases are longer. Only during a long lease can a process announce an address that its host has released.
+        // Without pings, leases are longer. Only during a long lease can a process announce an
+        // address that its host has released.
         if seed.is_multiple_of(5) && settings.setup.is_none()
             || environment_faults.contains(&EnvironmentFault::LateAnnouncements)
         {
@@ -123,7 +125,8 @@ impl RandomRun {
         (story, cluster)
     }
 
-    /// Returns the properties of a path without faults. Some datagrams are still lost, and some arrive late.
+    /// Returns the properties of a path without faults. Some datagrams are still lost, and some
+    /// arrive late.
     fn link(&self) -> Link {
         Link {
             loss: self.loss,
@@ -164,7 +167,8 @@ impl RandomRun {
         *self.rng.pick(&nodes(c))
     }
 
-    /// Switches the ring between `fast` and `patient` failure detection, and lets the change make some progress.
+    /// Switches the ring between `fast` and `patient` failure detection, and lets the change make
+    /// some progress.
     fn change_mode(&mut self, c: &mut ScriptedCluster) {
         let id = self.pick(c);
         if !is_down(c.world(), id) && !c.world().is_paused(n(id)) {
@@ -305,7 +309,8 @@ impl RandomRun {
                 .environment_faults
                 .have(EnvironmentFault::LateAnnouncements)
             {
-                // As fast as a kernel, since the new holder must be done before the last holder's lease ends.
+                // As fast as a kernel, since the new holder must be done before the last holder's
+                // lease ends.
                 set_work(c, Duration::from_millis(20));
             }
             self.environment_faults.configure(c);
@@ -381,8 +386,8 @@ impl RandomRun {
         if self.environment_faults.all.is_empty() {
             clean_up(c);
         } else {
-            // Repeats the last change, which may never have been accepted, after any delayed earlier one. There is no other manual
-            // intervention.
+            // Repeats the last change, which may never have been accepted, after any delayed
+            // earlier one. There is no other manual intervention.
             c.within(UNAIDED_LIMIT / 2, Step::is_whole);
             c.pass(Duration::from_millis(100));
             self.environment_faults.request_until_accepted(c);
@@ -397,7 +402,8 @@ impl RandomRun {
 
     /// Checks that the cluster stays quiet.
     fn check_quiet(&mut self, c: &mut ScriptedCluster) {
-        // Everything may be placed before the last joined ring has completed, and before slow renewals have ended.
+        // Everything may be placed before the last joined ring has completed, and before slow
+        // renewals have ended.
         let is_slow = self.environment_faults.all.is_empty();
         c.pass(Duration::from_secs(if is_slow { 1 } else { 2 }));
         let before = (lapses(c), starts(c));
@@ -410,7 +416,8 @@ impl RandomRun {
         }
     }
 
-    /// Checks all properties. On a violation, panics with the log and the variables that replay the schedule.
+    /// Checks all properties. On a violation, panics with the log and the variables that replay the
+    /// schedule.
     fn judge(&self, seed: u64, c: &mut ScriptedCluster) {
         let violation = quorums::verdict(c).err();
         let violation = violation.map(|it| (it.property, format!("{} at {}", it.details, it.at)));
@@ -462,7 +469,8 @@ fn clean_up(c: &mut ScriptedCluster) {
     });
 }
 
-/// Requests a change until it is accepted. A ring that breaks meanwhile, or hasn't noticed yet that it is broken, accepts none.
+/// Requests a change until it is accepted. A ring that breaks meanwhile, or hasn't noticed yet that
+/// it is broken, accepts none.
 fn retry_change(c: &mut ScriptedCluster, change: &Change) {
     for _ in 0..RETRIES_MAX {
         if c.change(1, change.clone()) != Err(ChangeError::NoQuorum) {
@@ -472,7 +480,8 @@ fn retry_change(c: &mut ScriptedCluster, change: &Change) {
     }
 }
 
-/// A property of every schedule in addition to those of the checkers, and a function that describes a violation.
+/// A property of every schedule in addition to those of the checkers, and a function that describes
+/// a violation.
 type Property = (
     &'static str,
     fn(&RandomRun, &ScriptedCluster) -> Option<String>,
@@ -519,7 +528,8 @@ fn share_state(world: &Step) -> bool {
     folds.all(|shared| Some(shared) == first)
 }
 
-/// Returns the environment faults of a schedule: those named in `RINGWRIGHT_ENVIRONMENT_FAULTS`, or about half of all for every fourth seed.
+/// Returns the environment faults of a schedule: those named in `RINGWRIGHT_ENVIRONMENT_FAULTS`, or
+/// about half of all for every fourth seed.
 fn environment_faults_of(seed: u64) -> BTreeSet<EnvironmentFault> {
     if let Ok(names) = std::env::var("RINGWRIGHT_ENVIRONMENT_FAULTS") {
         let named = |it: &EnvironmentFault| names.split(',').any(|name| name == format!("{it:?}"));
@@ -595,7 +605,8 @@ fn no_healthy_node_is_fenced_at_random() {
     eprintln!("{fenced} nodes were fenced");
 }
 
-/// Real hosts once announced an address after releasing it. If the schedules didn't detect that, they wouldn't detect similar bugs either.
+/// Real hosts once announced an address after releasing it. If the schedules didn't detect that,
+/// they wouldn't detect similar bugs either.
 #[apply(on_both_engines!)]
 fn an_announcement_after_a_release_is_detected() {
     let is_noticed = |seed| {

@@ -252,7 +252,8 @@ const SLOW: &str = "<primitive id=\"database\" class=\"ocf\" provider=\"pacemake
 <op id=\"d-start\" name=\"start\" timeout=\"60s\" interval=\"0\"/>\
 </operations></primitive>";
 
-/// Creates an address on node 1, and a database on node 2 whose agent is carrying out this operation, which takes 20 s.
+/// Creates an address on node 1, and a database on node 2 whose agent is carrying out this
+/// operation, which takes 20 s.
 fn beside_a_slow(operation: &str) -> ScriptedCluster {
     let mut c = running();
     let slow = Duration::from_secs(20);
@@ -309,8 +310,8 @@ fn all_nodes_can_be_stopped_in_maintenance_mode() {
     }
 }
 
-/// A fail count in the configuration can't be cleared. If placement asked for that after a change of parameters, each plan would need
-/// another one.
+/// A fail count in the configuration can't be cleared. If placement asked for that after a change
+/// of parameters, each plan would need another one.
 #[apply(on_both_engines!)]
 fn fail_count_in_configuration_causes_one_plan() {
     let mut c = settled(3);
@@ -409,7 +410,8 @@ fn a_cleanup_unblocks_a_leaving_node() {
     }
 }
 
-/// Some agents set attributes in each `notify`. Each change triggers a new plan, which starts with a notification again.
+/// Some agents set attributes in each `notify`. Each change triggers a new plan, which starts with
+/// a notification again.
 #[apply(on_both_engines!)]
 fn attributes_set_in_notifications_delay_no_action() {
     for slow in [Duration::ZERO, Duration::from_secs(2)] {

@@ -35,12 +35,14 @@ pub(super) struct Totals {
     lapses: usize,
     waits: usize,
     starts: usize,
-    /// Time from the last fault until everything was placed: the total, and the longest with its seed.
+    /// Time from the last fault until everything was placed: the total, and the longest with its
+    /// seed.
     healing: (Duration, (Duration, u64)),
 }
 
 impl Totals {
-    /// Adds a schedule with the log of its faults, and the time from the last fault until everything was placed.
+    /// Adds a schedule with the log of its faults, and the time from the last fault until
+    /// everything was placed.
     pub(super) fn add(&mut self, seed: u64, log: &[String], took: Duration, c: &ScriptedCluster) {
         self.schedules += 1;
         self.faults += log.len() - 1;

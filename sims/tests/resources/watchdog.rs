@@ -1,4 +1,5 @@
-//! Self-fencing by watchdogs, without any fence device. `ScriptedCluster` checks that no service ever runs on two machines.
+//! Self-fencing by watchdogs, without any fence device. `ScriptedCluster` checks that no service
+//! ever runs on two machines.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use super::{configuration, is_down, n, nodes, restart, settings};
 const WATCHDOG: (&str, &str) = ("stonith-watchdog-timeout", "20s");
 const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Number of random schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and `RINGWRIGHT_SEED` the first seed.
+/// Number of random schedules in this test. `RINGWRIGHT_SCHEDULES` sets another number, and
+/// `RINGWRIGHT_SEED` the first seed.
 const SCHEDULES: u64 = 12;
 
 fn seconds(count: u64) -> Duration {
@@ -138,7 +140,8 @@ fn a_restart_or_an_orderly_stop_resets_nobody() {
     assert_eq!(resets(&c), [0; 0]);
 }
 
-/// The node's host goes on running the service, so the others must not assume that its watchdog has reset it.
+/// The node's host goes on running the service, so the others must not assume that its watchdog has
+/// reset it.
 #[apply(on_both_engines!)]
 fn a_node_that_leaves_in_maintenance_withdraws_its_promise() {
     let mut c = cluster(3, 4, 3);

@@ -1,7 +1,8 @@
-//! Measures how well the search finds bugs, on a billing service with outside clients and a database.
+//! Measures how well the search finds bugs, on a billing service with outside clients and a
+//! database.
 //!
-//! Clients make deposits into a replicated ledger. Each shard's owner exports its deposits to the database in numbered batches, and the
-//! leader numbers reports there.
+//! Clients make deposits into a replicated ledger. Each shard's owner exports its deposits to the
+//! database in numbered batches, and the leader numbers reports there.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,7 +67,8 @@ impl StateMachine for Ledger {
     }
 }
 
-/// Answers lists of numbers with a number, or closes the connection. Each connection has a task from `tokio::spawn`, as with axum.
+/// Answers lists of numbers with a number, or closes the connection. Each connection has a task
+/// from `tokio::spawn`, as with axum.
 async fn listen<F: Future<Output = Option<u64>> + Send>(
     answer: impl Fn(Vec<u64>) -> F + Clone + Send + 'static,
 ) -> turmoil::Result {
@@ -146,7 +148,8 @@ struct Database {
 }
 
 impl Database {
-    /// A query has a table and a token. A write goes on with its batch number and its rows. Returns the table's batch number.
+    /// A query has a table and a token. A write goes on with its batch number and its rows. Returns
+    /// the table's batch number.
     fn query(&mut self, query: &[u64], bug: Bug) -> Option<u64> {
         let (token, number) = self.tables.entry(query[0]).or_default();
         if query[1] < *token && bug != Bug::NoFencing {
@@ -346,7 +349,8 @@ fn long_each_planted_bug_is_found_within_a_hundred_seeds() {
     }
 }
 
-/// Even without a planted bug, a write that has timed out can arrive after the same owner's later writes.
+/// Even without a planted bug, a write that has timed out can arrive after the same owner's later
+/// writes.
 #[test]
 #[ignore = "takes minutes"]
 fn long_a_retry_overtakes_its_request_if_connections_are_reordered() {

@@ -1,4 +1,5 @@
-//! A program that starts its node with `Node::builder`, in a turmoil simulation of its own. `docs/simulating/your-program.md` tells its story.
+//! A program that starts its node with `Node::builder`, in a turmoil simulation of its own.
+//! `docs/simulating/your-program.md` tells its story.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! Tests of the search that users get. Each test gives it a small program that is right, or has one planted bug.
+//! Tests of the search that users get. Each test gives it a small program that is right, or has one
+//! planted bug.
 
 mod billing;
 mod faults;

@@ -58,7 +58,8 @@ fn a_panic_in_any_task_on_any_host_is_reported_with_its_time_and_the_programs_ev
     }
 }
 
-/// `cargo xtask long` also runs this with `--cfg tokio_unstable`, with which a panic ends the host's whole runtime.
+/// `cargo xtask long` also runs this with `--cfg tokio_unstable`, with which a panic ends the
+/// host's whole runtime.
 #[test]
 fn a_panic_in_a_task_beside_a_node_is_reported() {
     let failure = without_faults().find(|trial| {
@@ -122,7 +123,8 @@ fn a_panic_also_ends_a_simulation_by_hand() {
     );
 }
 
-/// A state whose `apply` depends on its host, without showing that in a reply. The command `true` panics.
+/// A state whose `apply` depends on its host, without showing that in a reply. The command `true`
+/// panics.
 #[derive(Default, Serialize, Deserialize)]
 struct Moody(u64);
 

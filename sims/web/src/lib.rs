@@ -1,6 +1,8 @@
-//! The simulator as a WebAssembly module, for the page in `page/`. `cargo xtask browser` puts both into one file.
+//! The simulator as a WebAssembly module, for the page in `page/`. `cargo xtask browser` puts both
+//! into one file.
 //!
-//! The page and the module exchange JSON through one buffer. Two functions are enough for that, so the build needs no generator of bindings.
+//! The page and the module exchange JSON through one buffer. Two functions are enough for that, so
+//! the build needs no generator of bindings.
 #![expect(
     unsafe_code,
     reason = "`no_mangle` exports the functions, whose names are unique"

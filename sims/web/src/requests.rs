@@ -1,4 +1,5 @@
-//! Answers the page's requests with the code of `ringwright check` and `ringwright sim run`, so that those commands give the same results.
+//! Answers the page's requests with the code of `ringwright check` and `ringwright sim run`, so
+//! that those commands give the same results.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

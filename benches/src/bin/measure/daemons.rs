@@ -1,7 +1,8 @@
 //! Starts, signals and disconnects real daemons for the benchmarks.
 //!
-//! Each daemon, ringwright's or corosync's, runs on its own host of the crate `ringwright-testbed`, which is a set of namespaces. All hosts
-//! get the same corosync.conf, so that both programs are measured under the same conditions.
+//! Each daemon, ringwright's or corosync's, runs on its own host of the crate `ringwright-testbed`,
+//! which is a set of namespaces. All hosts get the same corosync.conf, so that both programs are
+//! measured under the same conditions.
 
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -39,7 +40,8 @@ pub(crate) enum Transport {
     Knet,
 }
 
-/// The hosts of a benchmark and their daemons. Host i runs node i, counting from 1. The hosts are removed when this is dropped.
+/// The hosts of a benchmark and their daemons. Host i runs node i, counting from 1. The hosts are
+/// removed when this is dropped.
 #[derive(Debug)]
 pub(super) struct Daemons {
     /// The testbed's hosts.
@@ -59,7 +61,8 @@ pub(super) struct Timers {
     pub(super) token: u32,
     /// `totem.token_coefficient`, in ms for each node beyond two.
     pub(super) token_coefficient: u32,
-    /// True if ringwright waits for these timeouts as corosync does, instead of detecting failures fast.
+    /// True if ringwright waits for these timeouts as corosync does, instead of detecting failures
+    /// fast.
     pub(super) is_patient: bool,
 }
 
@@ -91,7 +94,8 @@ impl Daemons {
         Ok(daemons)
     }
 
-    /// Sends every packet of 1,500 bytes by itself, as between machines. Otherwise the kernel merges them.
+    /// Sends every packet of 1,500 bytes by itself, as between machines. Otherwise the kernel
+    /// merges them.
     pub(super) fn disable_offload(&self) {
         for node in 1..=self.count as usize {
             self.hosts.ip(node, "link set eth0 gso_max_segs 1");
@@ -106,7 +110,8 @@ impl Daemons {
         }
     }
 
-    /// Moves each host from the common bridge to its own tap device (`t1` for host 1), so that a program can forward and delay its frames.
+    /// Moves each host from the common bridge to its own tap device (`t1` for host 1), so that a
+    /// program can forward and delay its frames.
     pub(super) fn connect_to_taps(&self) {
         for node in self.nodes() {
             self.hosts

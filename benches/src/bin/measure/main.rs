@@ -1,5 +1,5 @@
-//! The program `measure`: benchmarks of real daemons on hosts in network namespaces. It needs Linux and root, and finds ringwright's
-//! programs in its own directory.
+//! The program `measure`: benchmarks of real daemons on hosts in network namespaces. It needs Linux
+//! and root, and finds ringwright's programs in its own directory.
 
 #[cfg(target_os = "linux")]
 mod command;

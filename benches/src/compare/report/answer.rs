@@ -1,6 +1,8 @@
-//! The first paragraphs of the comparison's report, which say which protocol is faster in which scenario.
+//! The first paragraphs of the comparison's report, which say which protocol is faster in which
+//! scenario.
 //!
-//! The sentences are generated from the measurements, so they also name the scenarios in which ringwright loses.
+//! The sentences are generated from the measurements, so they also name the scenarios in which
+//! ringwright loses.
 
 use ringwright_run::bench::convergence::Summary;
 use ringwright_run::bench::table;
@@ -91,7 +93,8 @@ pub(super) fn describe_scenarios(
     }
 }
 
-/// Names the other program that beats `ours` in one scenario, with both times. Returns `None` if no program does.
+/// Names the other program that beats `ours` in one scenario, with both times. Returns `None` if no
+/// program does.
 fn describe_faster_rival(ours: &ProtocolInfo, runs: &Runs<'_>) -> Option<String> {
     let own = median(&runs.of_protocol(ours).summary()?)?;
     let others = runs

@@ -1,6 +1,7 @@
 //! The comparison's report as a list of blocks, independent of its format.
 //!
-//! The same blocks are printed on the terminal, and written as an HTML page, a text file and SVG charts.
+//! The same blocks are printed on the terminal, and written as an HTML page, a text file and SVG
+//! charts.
 
 use std::io::{self, Write};
 use std::path::Path;

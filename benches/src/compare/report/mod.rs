@@ -1,6 +1,7 @@
 //! Builds the report of the comparison from the results of its runs.
 //!
-//! The report begins with the answer in words (`answer`), followed by a section with plots and tables for each study (`sections`).
+//! The report begins with the answer in words (`answer`), followed by a section with plots and
+//! tables for each study (`sections`).
 
 mod answer;
 mod document;

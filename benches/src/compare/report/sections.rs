@@ -13,7 +13,8 @@ use super::runs::Runs;
 use crate::compare::plan::{ProtocolInfo, Results};
 use crate::compare::protocol::SWEPT_CUTS_MS;
 
-/// The ratio between real processes and their simulation beyond which a figure is marked, in either direction.
+/// The ratio between real processes and their simulation beyond which a figure is marked, in either
+/// direction.
 const RATIO_MAX: f64 = 1.5;
 
 fn table<'a>(left: usize, head: impl IntoIterator<Item = &'a str>) -> Table {
@@ -29,7 +30,8 @@ fn only_in_first_row(index: usize, text: &impl ToString) -> String {
     }
 }
 
-/// Adds the table of all scenarios for one cluster. `explains` adds what the scenarios and columns mean.
+/// Adds the table of all scenarios for one cluster. `explains` adds what the scenarios and columns
+/// mean.
 pub(super) fn add_scenarios(
     document: &mut Document,
     (nodes, profile): (u32, Profile),
@@ -102,7 +104,8 @@ pub(super) fn add_scenarios(
     document.0.push(Block::Table(times));
 }
 
-/// Adds the chart and the table of growing clusters. `index` tells the files of several networks apart.
+/// Adds the chart and the table of growing clusters. `index` tells the files of several networks
+/// apart.
 pub(super) fn add_sizes(document: &mut Document, profile: Profile, runs: &Runs<'_>, index: usize) {
     document.heading("Sizes");
     document.text(format!(
@@ -347,8 +350,8 @@ impl RealAndSimulated {
         real / simulated
     }
 
-    /// Returns true if the real and the simulated figure differ too much. If both are zero or both never converged, the ratio is NaN and
-    /// this is false, as it should be.
+    /// Returns true if the real and the simulated figure differ too much. If both are zero or both
+    /// never converged, the ratio is NaN and this is false, as it should be.
     fn is_off(&self) -> bool {
         self.ratio().max(1.0 / self.ratio()) > RATIO_MAX
     }

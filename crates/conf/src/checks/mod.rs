@@ -1,7 +1,8 @@
-//! The last stage of parsing: the consistency checks that corosync makes after it has read the whole file.
+//! The last stage of parsing: the consistency checks that corosync makes after it has read the
+//! whole file.
 //!
-//! Each check is one function, and the tables in this module say when it runs. They decide whether a single node starts; advice about a
-//! whole cluster belongs in `lint/rules`.
+//! Each check is one function, and the tables in this module say when it runs. They decide whether
+//! a single node starts; advice about a whole cluster belongs in `lint/rules`.
 
 mod logging;
 mod nodelist;

@@ -1,4 +1,5 @@
-//! Checks the nodelist: every node needs an address on every link, a unique id, and a way to recognise its own entry.
+//! Checks the nodelist: every node needs an address on every link, a unique id, and a way to
+//! recognise its own entry.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -8,7 +9,8 @@ use ringwright_totem::NodeId;
 use crate::diagnostic::Report;
 use crate::{Config, CorosyncVersion, Node, Span, Transport, address};
 
-/// Checks that there is a nodelist with addresses, and that each node has a `name` or `ring0_addr` by which its host can find its entry.
+/// Checks that there is a nodelist with addresses, and that each node has a `name` or `ring0_addr`
+/// by which its host can find its entry.
 pub(super) fn check_present(config: &Config, report: &mut Report) {
     if config.cmap.may_be_unparsed("nodelist.node") {
         // The nodelist has a syntax error, which has already been reported.
@@ -31,7 +33,8 @@ pub(super) fn check_present(config: &Config, report: &mut Report) {
             "{label} has neither a `name` nor a `ring0_addr`: its corosync does not find itself here and exits"
         );
         let place = section_span(config, node);
-        // If only some nodes are affected, the other nodes can still start with this file, so it is only a warning.
+        // If only some nodes are affected, the other nodes can still start with this file, so it is
+        // only a warning.
         let found = if are_all_unidentifiable {
             report.error("node-without-name", place, message)
         } else {
@@ -45,7 +48,8 @@ fn has_address(node: &Node) -> bool {
     !node.ring_addrs.is_empty()
 }
 
-/// Rejects an empty `ringN_addr`, and warns about a node that has no address although other nodes do.
+/// Rejects an empty `ringN_addr`, and warns about a node that has no address although other nodes
+/// do.
 pub(super) fn check_addresses(config: &Config, report: &mut Report) {
     for node in &config.nodes {
         for (link, _) in node.ring_addrs.iter().filter(|(_, text)| text.is_empty()) {
@@ -68,7 +72,8 @@ fn section_span(config: &Config, node: &Node) -> Span {
     config.span_of(&format!("nodelist.node.{}", node.position))
 }
 
-/// All nodes with addresses must have them on the same links. With several links, nodes need a name.
+/// All nodes with addresses must have them on the same links. With several links, nodes need a
+/// name.
 pub(super) fn same_links(config: &Config, report: &mut Report) {
     if config.totem.transport != Transport::Knet {
         return;
@@ -147,7 +152,8 @@ pub(super) fn resolved_family(config: &Config, report: &mut Report) {
     }
 }
 
-/// Reports an error if one of `address` and `first`, the first address of the same link, is IPv4 and the other is IPv6.
+/// Reports an error if one of `address` and `first`, the first address of the same link, is IPv4
+/// and the other is IPv6.
 pub(crate) fn check_same_family(first: IpAddr, address: IpAddr, place: Span, report: &mut Report) {
     if first.is_ipv4() != address.is_ipv4() {
         let message = format!(
@@ -157,7 +163,8 @@ pub(crate) fn check_same_family(first: IpAddr, address: IpAddr, place: Span, rep
     }
 }
 
-/// Checks that every node has a valid id. knet needs an explicit id up to 65535; udp and udpu can generate one from an IPv4 address.
+/// Checks that every node has a valid id. knet needs an explicit id up to 65535; udp and udpu can
+/// generate one from an IPv4 address.
 pub(super) fn check_ids(config: &Config, report: &mut Report) {
     let knet = config.totem.transport == Transport::Knet;
     let read = |node: &&Node| !config.cmap.is_invalid(&node.path("nodeid"));

@@ -1,4 +1,5 @@
-//! Warns about keys from corosync 2 setups that have no effect with a nodelist or a unicast transport. A node still starts with them.
+//! Warns about keys from corosync 2 setups that have no effect with a nodelist or a unicast
+//! transport. A node still starts with them.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -34,8 +35,8 @@ pub(super) fn check_bindnetaddr(config: &Config, report: &mut Report) {
     }
 }
 
-/// Returns the address in `bindnetaddr` if it looks like a host in the nodes' /24 network, but isn't in the nodelist. This suggests that
-/// the node has been left out of the nodelist.
+/// Returns the address in `bindnetaddr` if it looks like a host in the nodes' /24 network, but
+/// isn't in the nodelist. This suggests that the node has been left out of the nodelist.
 fn nearby_bindnetaddr(config: &Config) -> Option<Ipv4Addr> {
     let written = config.totem.interface.bindnetaddr.as_deref()?;
     let address: Ipv4Addr = written.parse().ok()?;

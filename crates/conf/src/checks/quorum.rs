@@ -1,6 +1,7 @@
 //! Checks for votequorum options that conflict with each other or with the nodelist.
 //!
-//! The rules aren't duplicated here: this module creates a trial `Votequorum`, and turns its refusals and notices into diagnostics.
+//! The rules aren't duplicated here: this module creates a trial `Votequorum`, and turns its
+//! refusals and notices into diagnostics.
 
 use ringwright_totem::NodeId;
 use ringwright_totem::quorum::{Notice, Options, Refusal, TwoNode, Votequorum};
@@ -45,8 +46,8 @@ pub(super) fn check_options(config: &Config, report: &mut Report) {
     }
 }
 
-/// Returns the quorum options with the nodes numbered 1, 2, 3 and so on. The real ids don't matter for validation, and may be unknown until
-/// host names are resolved.
+/// Returns the quorum options with the nodes numbered 1, 2, 3 and so on. The real ids don't matter
+/// for validation, and may be unknown until host names are resolved.
 fn numbered_options(config: &Config) -> Options {
     let votes = config.nodes.iter().map(|node| node.votes);
     Options {

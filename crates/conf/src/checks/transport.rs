@@ -1,5 +1,5 @@
-//! Checks the section `totem`: that the configured transport supports the links, encryption and multicast settings that are used, and that
-//! the timeouts are in range.
+//! Checks the section `totem`: that the configured transport supports the links, encryption and
+//! multicast settings that are used, and that the timeouts are in range.
 
 use std::net::IpAddr;
 
@@ -46,7 +46,8 @@ pub(super) fn check_version(config: &Config, report: &mut Report) {
     }
 }
 
-/// Rejects links that the transport doesn't have: udp and udpu only have link 0, and knet has links 0 to 7.
+/// Rejects links that the transport doesn't have: udp and udpu only have link 0, and knet has links
+/// 0 to 7.
 pub(super) fn check_links(config: &Config, report: &mut Report) {
     let transport = config.totem.transport;
     let last = if transport == Transport::Knet {
@@ -153,7 +154,8 @@ pub(super) fn knet_only(config: &Config, report: &mut Report) {
     }
 }
 
-/// Checks that a cipher comes with a hash, that an inline key is long enough, and that the transport can encrypt.
+/// Checks that a cipher comes with a hash, that an inline key is long enough, and that the
+/// transport can encrypt.
 pub(super) fn check_crypto(config: &Config, report: &mut Report) {
     let Some(crypto) = &config.totem.crypto else {
         return;
@@ -239,8 +241,8 @@ pub(super) fn check_multicast_group(config: &Config, report: &mut Report) {
     }
 }
 
-/// Reports every timing key that is out of range. `Timing::resolve` only returns the first error, so each offending key is removed and the
-/// rest is resolved again.
+/// Reports every timing key that is out of range. `Timing::resolve` only returns the first error,
+/// so each offending key is removed and the rest is resolved again.
 pub(super) fn check_timing(config: &Config, report: &mut Report) {
     let mut keys = config.totem.timing_keys.clone();
     while let Err(error) = Timing::resolve(&keys, config.nodes.len()) {
@@ -251,7 +253,8 @@ pub(super) fn check_timing(config: &Config, report: &mut Report) {
             report.error("timing", entry.span, message);
             continue;
         }
-        // The offending value isn't set in the file, but derived. Report it at the key from which it follows.
+        // The offending value isn't set in the file, but derived. Report it at the key from which
+        // it follows.
         let source = match error.rule {
             TimingRule::AtLeastJoin(_) if config.cmap.get("totem.join").is_some() => "join",
             _ => "token",

@@ -1,5 +1,6 @@
-//! Validates the keys that corosync only checks after the whole file has been read. If such a key is repeated, an invalid earlier value is
-//! harmless, so this can't be done while the keys are stored.
+//! Validates the keys that corosync only checks after the whole file has been read. If such a key
+//! is repeated, an invalid earlier value is harmless, so this can't be done while the keys are
+//! stored.
 
 use crate::diagnostic::Report;
 use crate::{Config, lookalike, schema, value};

@@ -1,14 +1,16 @@
-//! The input of the lint rules: the parsed files of a cluster, and what is known about their environment.
+//! The input of the lint rules: the parsed files of a cluster, and what is known about their
+//! environment.
 //!
-//! The rules do no I/O. The caller looks up names, key files and the local host, and adds the results to a [`ClusterConfigs`]. This module
-//! also has the helpers that several rules share.
+//! The rules do no I/O. The caller looks up names, key files and the local host, and adds the
+//! results to a [`ClusterConfigs`]. This module also has the helpers that several rules share.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use crate::{Config, CorosyncVersion, Node, Parsed, Provider, Span, Transport, address, checks};
 
-/// The configuration of a cluster: one shared file, or the files of several nodes, which must agree.
+/// The configuration of a cluster: one shared file, or the files of several nodes, which must
+/// agree.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterConfigs {
     /// The parsed files. Findings refer to a file by its index in this list.
@@ -19,14 +21,16 @@ pub struct ClusterConfigs {
     host: Option<LocalHost>,
     /// The corosync version that the cluster runs, if the caller named one.
     version: Option<CorosyncVersion>,
-    /// The key file of each node, with the same indices as `files`; `None` if it is unknown or missing.
+    /// The key file of each node, with the same indices as `files`; `None` if it is unknown or
+    /// missing.
     keys: Vec<Option<KeyFile>>,
 }
 
 /// What the lint rules need to know about a node's key file. It doesn't contain the key itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyFile {
-    /// The [`key_hash`] of the file's contents; `None` if the caller isn't permitted to read the file.
+    /// The [`key_hash`] of the file's contents; `None` if the caller isn't permitted to read the
+    /// file.
     pub hash: Option<u64>,
     /// The length in bytes.
     pub bytes: u64,
@@ -55,8 +59,8 @@ impl ClusterConfigs {
         }
     }
 
-    /// Resolves every host name that the files use as an address, calling `resolver` once per name. Without this call, the rules don't
-    /// check host names.
+    /// Resolves every host name that the files use as an address, calling `resolver` once per name.
+    /// Without this call, the rules don't check host names.
     #[must_use]
     pub fn with_names(mut self, mut resolver: impl FnMut(&str) -> Vec<IpAddr>) -> Self {
         let nodes = self.files.iter().flat_map(|file| &file.config.nodes);
@@ -85,7 +89,8 @@ impl ClusterConfigs {
         self
     }
 
-    /// Sets the key file of each file's node, in order; `None` if it is unknown or, with [`on_host`](Self::on_host), missing.
+    /// Sets the key file of each file's node, in order; `None` if it is unknown or, with
+    /// [`on_host`](Self::on_host), missing.
     #[must_use]
     pub fn with_keys(mut self, keys: Vec<Option<KeyFile>>) -> Self {
         self.keys = keys;
@@ -107,8 +112,8 @@ impl ClusterConfigs {
         &self.files
     }
 
-    /// Returns each configuration with the index of its file. Files with unbalanced braces are skipped, because their keys may be in the
-    /// wrong sections.
+    /// Returns each configuration with the index of its file. Files with unbalanced braces are
+    /// skipped, because their keys may be in the wrong sections.
     pub(super) fn configs(&self) -> impl Iterator<Item = (usize, &Config)> {
         let files = self.files.iter().enumerate();
         files
@@ -145,7 +150,8 @@ impl ClusterConfigs {
         self.version
     }
 
-    /// Returns the transport, or `None` if the configured one is invalid. corosync 2 has no knet and uses multicast by default.
+    /// Returns the transport, or `None` if the configured one is invalid. corosync 2 has no knet
+    /// and uses multicast by default.
     pub(super) fn transport(&self, config: &Config) -> Option<Transport> {
         let old = self
             .version
@@ -169,7 +175,8 @@ impl ClusterConfigs {
         addresses.clone().next().is_some() && addresses.all(on_loopback)
     }
 
-    /// Returns the hash of a node's key, which is either inline in its configuration or in its key file.
+    /// Returns the hash of a node's key, which is either inline in its configuration or in its key
+    /// file.
     pub(super) fn key(&self, file: usize) -> Option<u64> {
         let cmap = &self.files[file].config.cmap;
         let own = cmap.text("totem.key").map(|key| key_hash(key.as_bytes()));
@@ -188,7 +195,8 @@ impl ClusterConfigs {
         self.names.as_ref()?.get(name).map(Vec::as_slice)
     }
 
-    /// Returns the IP addresses for the value of a `ringN_addr`: the address itself, or what the host name resolved to.
+    /// Returns the IP addresses for the value of a `ringN_addr`: the address itself, or what the
+    /// host name resolved to.
     pub(super) fn addresses(&self, text: &str) -> Vec<IpAddr> {
         address::parse_numeric(text).map_or_else(
             || self.lookup(text).unwrap_or_default().to_vec(),
@@ -251,7 +259,8 @@ impl Config {
         device.and_then(|device| device.votes).map_or(0, u64::from)
     }
 
-    /// Returns true if `expected_votes` is so low that two partitions of the cluster can be quorate at the same time.
+    /// Returns true if `expected_votes` is so low that two partitions of the cluster can be quorate
+    /// at the same time.
     pub(super) fn allows_two_quorate_parts(&self) -> bool {
         let expected = u64::from(self.quorum_options().expected_votes);
         let majority = expected / 2 + 1;

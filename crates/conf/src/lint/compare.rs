@@ -1,6 +1,7 @@
 //! Helpers for the lint rules that compare a setting across the files of several nodes.
 //!
-//! A rule collects one [`FileValue`] per file and passes them to [`report_difference`], which points to the odd one out.
+//! A rule collects one [`FileValue`] per file and passes them to [`report_difference`], which
+//! points to the odd one out.
 
 use std::collections::BTreeMap;
 
@@ -31,8 +32,8 @@ pub(super) fn values<'a>(
     answers.collect()
 }
 
-/// Calls `answer` for every node of every file, and groups the values by the key that it returns, such as the node id. If a key occurs
-/// twice in one file, only its first value counts.
+/// Calls `answer` for every node of every file, and groups the values by the key that it returns,
+/// such as the node id. If a key occurs twice in one file, only its first value counts.
 pub(super) fn values_by_node<'a, K: Ord>(
     cluster: &'a ClusterConfigs,
     mut answer: impl FnMut(&'a Config, &'a Node) -> Option<(K, Span, String)>,
@@ -52,7 +53,8 @@ pub(super) fn values_by_node<'a, K: Ord>(
     values
 }
 
-/// Collects the value of the key at `path` from each file. A file without the key has the value "nothing".
+/// Collects the value of the key at `path` from each file. A file without the key has the value
+/// "nothing".
 pub(super) fn values_by_file(cluster: &ClusterConfigs, path: &str) -> Vec<FileValue> {
     values(cluster, |config| {
         let entry = config.cmap.get(path);
@@ -61,8 +63,9 @@ pub(super) fn values_by_file(cluster: &ClusterConfigs, path: &str) -> Vec<FileVa
     })
 }
 
-/// Adds a finding if the values aren't all equal. Its main location is at the rarest value, which is the most likely mistake, and it has
-/// one more location for each other value. `what` names the setting in the message.
+/// Adds a finding if the values aren't all equal. Its main location is at the rarest value, which
+/// is the most likely mistake, and it has one more location for each other value. `what` names the
+/// setting in the message.
 pub(super) fn report_difference<'f>(
     cluster: &ClusterConfigs,
     found: &'f mut Findings,
@@ -90,7 +93,8 @@ pub(super) fn report_difference<'f>(
     Some(finding)
 }
 
-/// Groups equal values, smallest group first. Among groups of equal size, the group that first appears in a later file comes first.
+/// Groups equal values, smallest group first. Among groups of equal size, the group that first
+/// appears in a later file comes first.
 fn group_equal_values(values: Vec<FileValue>) -> Vec<Vec<FileValue>> {
     let mut groups: Vec<Vec<FileValue>> = Vec::new();
     for entry in values {

@@ -1,7 +1,7 @@
 //! Automatic fixes, as applied by `ringwright check --fix`.
 //!
-//! A rule whose findings can be corrected safely has a function that returns [`Edit`]s. [`fix`] applies them, and leaves all other bytes of
-//! the file unchanged.
+//! A rule whose findings can be corrected safely has a function that returns [`Edit`]s. [`fix`]
+//! applies them, and leaves all other bytes of the file unchanged.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -12,7 +12,8 @@ use crate::schema::join;
 use crate::store::PATH_BYTES_LIMIT;
 use crate::{Parsed, Severity, lookalike};
 
-/// A function that returns the edits that resolve a finding. They apply to the file of the finding's first location.
+/// A function that returns the edits that resolve a finding. They apply to the file of the
+/// finding's first location.
 pub(super) type Fix = fn(&Parsed, &Finding) -> Vec<Edit>;
 
 /// A replacement for a range of bytes in a file.
@@ -33,10 +34,11 @@ pub struct Fixed {
     pub findings: Vec<Finding>,
 }
 
-/// Applies the fixes of all rules selected by `wanted`, repeatedly until none are left. `key` is the node's key file, if it is
-/// known: without one, encryption is not switched on.
+/// Applies the fixes of all rules selected by `wanted`, repeatedly until none are left. `key` is
+/// the node's key file, if it is known: without one, encryption is not switched on.
 ///
-/// Fixes that would introduce a new error are skipped. Files with unbalanced braces are not changed.
+/// Fixes that would introduce a new error are skipped. Files with unbalanced braces are not
+/// changed.
 #[must_use]
 pub fn fix(
     name: &str,
@@ -60,7 +62,8 @@ pub fn fix(
             let open = wanted(found.rule) && !rejected.contains(found.rule.name);
             open && !found.edits(file).is_empty()
         });
-        // Fix one rule per round and parse again, because edits invalidate the locations of all other findings.
+        // Fix one rule per round and parse again, because edits invalidate the locations of all
+        // other findings.
         let Some(rule) = findings.first().map(|found| found.rule.name) else {
             return fixed;
         };
@@ -124,7 +127,8 @@ pub(super) fn replace_lookalikes(file: &Parsed, found: &Finding) -> Vec<Edit> {
     edits.collect()
 }
 
-/// Removes every line that sets the key of the finding. If only the last were removed, an earlier one would take effect.
+/// Removes every line that sets the key of the finding. If only the last were removed, an earlier
+/// one would take effect.
 pub(super) fn remove_key(file: &Parsed, found: &Finding) -> Vec<Edit> {
     let document = &file.document;
     let wanted = path(document, found.place().span.line - 1);
@@ -180,7 +184,8 @@ pub(super) fn indent(document: &Document, line: usize) -> String {
     blanks.collect()
 }
 
-/// Returns the path of the key on a line, or `None` for other lines and keys too deeply nested for corosync.
+/// Returns the path of the key on a line, or `None` for other lines and keys too deeply nested for
+/// corosync.
 pub(super) fn path(document: &Document, line: usize) -> Option<String> {
     let line = document.lines().get(line)?;
     let LineKind::Pair { key, .. } = line.kind else {

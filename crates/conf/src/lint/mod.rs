@@ -1,8 +1,10 @@
-//! Lint rules for the configuration of a whole cluster: risks of a split, differences between files, and options without effect.
+//! Lint rules for the configuration of a whole cluster: risks of a split, differences between
+//! files, and options without effect.
 //!
-//! [`parse`](crate::parse) checks whether a node would start with a single file. A [`ClusterConfigs`] combines that file, or the files
-//! of all nodes, with information about the host, and [`lint`] applies every [`Rule`] to it. Parser diagnostics are included;
-//! each code is also the name of a rule.
+//! [`parse`](crate::parse) checks whether a node would start with a single file. A
+//! [`ClusterConfigs`] combines that file, or the files of all nodes, with information about the
+//! host, and [`lint`] applies every [`Rule`] to it. Parser diagnostics are included; each code is
+//! also the name of a rule.
 //!
 //! ```
 //! use ringwright_conf::lint::{ClusterConfigs, lint};
@@ -17,8 +19,9 @@
 //! assert_eq!(differs.message, "`mcastport` differs: 5406 in b.conf, 5405 in a.conf");
 //! ```
 //!
-//! Each rule is a file in `lint/rules`; rules for parser codes are in the tables in `lint/parser`. To add a rule, add a file, its two lines
-//! in `lint/rules/mod.rs`, and a directory with its name in `tests/data/lint`.
+//! Each rule is a file in `lint/rules`; rules for parser codes are in the tables in `lint/parser`.
+//! To add a rule, add a file, its two lines in `lint/rules/mod.rs`, and a directory with its name
+//! in `tests/data/lint`.
 
 mod cluster;
 mod compare;

@@ -1,5 +1,5 @@
-//! The types that all lint rules share: a [`Rule`] describes a kind of problem, and a [`Finding`] is one occurrence of it, with its
-//! locations in the files.
+//! The types that all lint rules share: a [`Rule`] describes a kind of problem, and a [`Finding`]
+//! is one occurrence of it, with its locations in the files.
 
 use super::cluster::ClusterConfigs;
 use super::fix::Fix;
@@ -10,8 +10,9 @@ use crate::{Severity, Span};
 pub struct Rule {
     /// A stable name in kebab case.
     pub name: &'static str,
-    /// The severity of the rule's findings. A rule is an [`Error`](Severity::Error) not only if a node doesn't start, but also if the
-    /// problem keeps a node out of the cluster, stops the cluster, or allows two quorate partitions.
+    /// The severity of the rule's findings. A rule is an [`Error`](Severity::Error) not only if a
+    /// node doesn't start, but also if the problem keeps a node out of the cluster, stops the
+    /// cluster, or allows two quorate partitions.
     pub severity: Severity,
     /// The corosync versions to which the rule applies, as text for the user.
     pub concerns: &'static str,
@@ -51,7 +52,8 @@ pub struct Finding {
     pub rule: &'static Rule,
     /// Description of the problem.
     pub message: String,
-    /// The locations, of which there is at least one; the most relevant comes first. If files differ, each value has a location.
+    /// The locations, of which there is at least one; the most relevant comes first. If files
+    /// differ, each value has a location.
     pub places: Vec<Label>,
     /// Specific remedy, if it is more precise than [`Rule::remedy`].
     pub help: Option<String>,

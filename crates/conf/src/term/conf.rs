@@ -1,5 +1,6 @@
-//! Reads the corosync.conf files that are named on a command line, for commands such as `ringwright check` and `explain`. An argument may
-//! be a file, a directory with the files of several nodes, or `-` for standard input.
+//! Reads the corosync.conf files that are named on a command line, for commands such as
+//! `ringwright check` and `explain`. An argument may be a file, a directory with the files of
+//! several nodes, or `-` for standard input.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -10,8 +11,8 @@ use crate::lint::{ClusterConfigs, KeyFile, key_hash};
 use crate::term::Failure;
 use crate::{Key, parse};
 
-/// Maximum size of a file, in bytes. The largest possible cluster, with 384 nodes, needs a tenth of it. The limit catches a device or a log
-/// that was passed by mistake.
+/// Maximum size of a file, in bytes. The largest possible cluster, with 384 nodes, needs a tenth of
+/// it. The limit catches a device or a log that was passed by mistake.
 const BYTES_MAX: u64 = 1 << 20;
 
 /// Exit status if something can't be read, written or confirmed.
@@ -46,7 +47,8 @@ impl File {
     }
 }
 
-/// Parses the files as the configurations of one cluster's nodes, each with the key file next to it.
+/// Parses the files as the configurations of one cluster's nodes, each with the key file next to
+/// it.
 pub fn cluster(files: &[File]) -> ClusterConfigs {
     let parsed = files
         .iter()
@@ -84,7 +86,8 @@ pub fn read(paths: &[PathBuf]) -> Result<Vec<File>, Failure> {
     Ok(files)
 }
 
-/// Returns the `*.conf` files in a directory and the `corosync.conf` files one level below, sorted by name.
+/// Returns the `*.conf` files in a directory and the `corosync.conf` files one level below, sorted
+/// by name.
 fn directory(path: &Path) -> Result<Vec<File>, Failure> {
     let refused = |error: io::Error| unusable(&path.display().to_string(), error);
     let mut found = Vec::new();

@@ -1,5 +1,5 @@
-//! [`Failure`], the error with which a command ends. Any error converts to it with `?`, and [`run`](crate::term::run) prints it and exits with
-//! its status.
+//! [`Failure`], the error with which a command ends. Any error converts to it with `?`, and
+//! [`run`](crate::term::run) prints it and exits with its status.
 
 use std::error::Error;
 use std::fmt::{self, Display};

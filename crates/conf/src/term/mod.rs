@@ -1,5 +1,6 @@
-//! Helpers that ringwright's command-line programs share: an error type with an exit status, text wrapping for the terminal, reading the
-//! corosync.conf files named on a command line, and rendering diagnostics with their source lines.
+//! Helpers that ringwright's command-line programs share: an error type with an exit status, text
+//! wrapping for the terminal, reading the corosync.conf files named on a command line, and
+//! rendering diagnostics with their source lines.
 
 mod conf;
 mod count;

@@ -1,4 +1,5 @@
-//! Renders a diagnostic together with the lines of corosync.conf that it refers to, as a compiler does.
+//! Renders a diagnostic together with the lines of corosync.conf that it refers to, as a compiler
+//! does.
 
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Renderer, Snippet};
 
@@ -18,7 +19,8 @@ pub fn diagnostic(source: &str, found: &Diagnostic) -> String {
     Renderer::styled().render(&[group])
 }
 
-/// Returns the source lines from the first to the last annotation. An annotation is a span, its text, and whether it is primary.
+/// Returns the source lines from the first to the last annotation. An annotation is a span, its
+/// text, and whether it is primary.
 pub fn snippet<'a>(
     name: &'a str,
     source: &'a str,
@@ -51,8 +53,9 @@ pub fn snippet<'a>(
         .annotations(annotations.collect::<Vec<_>>())
 }
 
-/// Converts a file to text without moving any byte offset: invalid UTF-8 becomes question marks, and invisible characters such as
-/// a byte order mark or a no-break space become visible ones of the same length.
+/// Converts a file to text without moving any byte offset: invalid UTF-8 becomes question marks,
+/// and invisible characters such as a byte order mark or a no-break space become visible ones of
+/// the same length.
 pub fn source(bytes: &[u8]) -> String {
     let chunks = bytes.utf8_chunks();
     let shown = chunks.map(|chunk| chunk.valid().to_owned() + &"?".repeat(chunk.invalid().len()));

@@ -1,9 +1,11 @@
-//! Determines the width of the terminal, and wraps text to it. Colour codes don't count towards the length of a line.
+//! Determines the width of the terminal, and wraps text to it. Colour codes don't count towards the
+//! length of a line.
 
 /// Minimum width: below this, long lines are easier to read than one or two words per line.
 const WIDTH_MIN: usize = 40;
 
-/// Returns the width for standard output in columns: the terminal's, but at most `max`, which also applies to files and pipes.
+/// Returns the width for standard output in columns: the terminal's, but at most `max`, which also
+/// applies to files and pipes.
 pub fn width(max: usize) -> usize {
     let terminal = cfg_select! {
         any(unix, windows) => terminal_size::terminal_size_of(std::io::stdout()).map(|(width, _)| width.0.into()),

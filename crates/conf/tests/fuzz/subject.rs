@@ -3,7 +3,8 @@
 use ringwright_conf::lint::{ClusterConfigs, fix, lint};
 use ringwright_conf::parse;
 
-/// Parses, lints and fixes up to three files, which are separated by zero bytes. Each must be printed back unchanged.
+/// Parses, lints and fixes up to three files, which are separated by zero bytes. Each must be
+/// printed back unchanged.
 pub(crate) fn run(data: &[u8]) {
     let mut all = Vec::new();
     for bytes in data.splitn(3, |byte| *byte == 0) {

@@ -1,4 +1,5 @@
-//! Builds the answer for `ringwright links`, by combining the addresses in the nodelist with the state of each knet link.
+//! Builds the answer for `ringwright links`, by combining the addresses in the nodelist with the
+//! state of each knet link.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use ringwright_totem::NodeId;
 
 use crate::control::report::{Link, Neighbour};
 
-/// Returns every other node with all its links, in the nodelist's order. Links without a state are down.
+/// Returns every other node with all its links, in the nodelist's order. Links without a state are
+/// down.
 pub(crate) fn neighbours(config: &Config, me: NodeId, states: &[LinkStatus]) -> Vec<Neighbour> {
     let own = config.nodes.iter().find(|node| node.id == Some(me));
     let others = config.nodes.iter().filter(|node| node.id != Some(me));

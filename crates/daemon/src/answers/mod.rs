@@ -1,4 +1,5 @@
-//! Converts the node's internal state to the types of `ringwright-daemon`. The module `server` sends the results to its clients.
+//! Converts the node's internal state to the types of `ringwright-daemon`. The module `server`
+//! sends the results to its clients.
 
 pub(crate) mod links;
 pub(crate) mod resources;

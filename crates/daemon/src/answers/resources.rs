@@ -1,5 +1,6 @@
-//! Builds the answers about resources, nodes and failures from the state of the resource manager, and converts clients' changes for it. It
-//! also detects whether Pacemaker is running, by its process groups.
+//! Builds the answers about resources, nodes and failures from the state of the resource manager,
+//! and converts clients' changes for it. It also detects whether Pacemaker is running, by its
+//! process groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -64,7 +65,8 @@ pub(crate) fn all_nodes(node: &Stack, manager: &Manager) -> Nodes {
     }
 }
 
-/// Returns the state of all resources and nodes. `now` is the time on the node's clock, and `links` are the links to the other nodes.
+/// Returns the state of all resources and nodes. `now` is the time on the node's clock, and `links`
+/// are the links to the other nodes.
 pub(crate) fn resources(node: &Stack, manager: &Manager, now: Instant, links: &Links) -> Resources {
     let shared = manager.shared();
     let name = |id: NodeId| node_name(node, id);
@@ -131,7 +133,8 @@ fn fencings(manager: &Manager, now: Instant, name: impl Fn(NodeId) -> String) ->
     past.collect()
 }
 
-/// Explains why the partition has no quorum, and what would change that. Returns `None` if it has quorum.
+/// Explains why the partition has no quorum, and what would change that. Returns `None` if it has
+/// quorum.
 fn no_quorum(node: &Stack, manager: &Manager) -> Option<String> {
     if node.is_quorum_suspended() {
         return Some("this node doesn't hear most members of its ring".to_owned());
@@ -143,7 +146,8 @@ fn no_quorum(node: &Stack, manager: &Manager) -> Option<String> {
     };
     let why = votequorum.explain();
     let describe = |change: &quorum::Change| match change {
-        // Add a caution: if the operator lowers the expected votes on both sides of a split, both run all resources.
+        // Add a caution: if the operator lowers the expected votes on both sides of a split, both
+        // run all resources.
         quorum::Change::LowerExpected(_) => {
             format!("{change}, if the other nodes are certainly off")
         }
@@ -294,7 +298,8 @@ pub(crate) fn is_pacemakers(group: &GroupName) -> bool {
     PACEMAKER.contains(&name.strip_suffix(&[0]).unwrap_or(name))
 }
 
-/// Returns true if Pacemaker manages the resources, because it runs on a node that also runs ringwright.
+/// Returns true if Pacemaker manages the resources, because it runs on a node that also runs
+/// ringwright.
 pub(crate) fn defers_to_pacemaker(node: &Stack) -> bool {
     let members = node.manager().map_or(&[][..], Manager::members);
     members.iter().any(|id| has_pacemaker(node, *id))
@@ -306,7 +311,8 @@ pub(crate) fn has_resources(node: &Stack) -> bool {
     manager.is_some_and(|manager| !manager.shared().config.cib().resources.is_empty())
 }
 
-/// Lists every configured primitive with its role, the nodes on which it runs, and the action that is changing it.
+/// Lists every configured primitive with its role, the nodes on which it runs, and the action that
+/// is changing it.
 fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     let shared = manager.shared();
     let maybe = |id: &str| {
@@ -360,8 +366,9 @@ fn list(manager: &Manager, name: &impl Fn(NodeId) -> String) -> Vec<Resource> {
     list
 }
 
-/// Returns the entry for a resource's instances in `role`, inserting one if necessary. `first` is the index of the resource's first entry.
-/// The instances of a promotable clone share an id, and get one entry per role.
+/// Returns the entry for a resource's instances in `role`, inserting one if necessary. `first` is
+/// the index of the resource's first entry. The instances of a promotable clone share an id, and
+/// get one entry per role.
 fn in_role<'a>(list: &'a mut Vec<Resource>, first: usize, role: &str) -> &'a mut Resource {
     let id = list[first].id.clone();
     let same = list.iter().skip(first).take_while(|it| it.id == id);
@@ -432,8 +439,8 @@ fn configured_primitives(
     list
 }
 
-/// Returns true for a probe that found the resource running: it expected "not running" (7), but got running (0), promoted (8) or degraded
-/// (190, 191). That is no failure.
+/// Returns true for a probe that found the resource running: it expected "not running" (7), but got
+/// running (0), promoted (8) or degraded (190, 191). That is no failure.
 fn found_running(record: &manager::Record) -> bool {
     record.expected == 7 && record.status == 0 && matches!(record.code, 0 | 8 | 190 | 191)
 }

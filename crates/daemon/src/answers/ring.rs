@@ -1,4 +1,5 @@
-//! Builds the answers for `ringwright status`, `members` and `quorum`, and converts the events of process groups for `cpg watch`.
+//! Builds the answers for `ringwright status`, `members` and `quorum`, and converts the events of
+//! process groups for `cpg watch`.
 
 use ringwright_node::unstable::{MemberState, Stack};
 use ringwright_totem::NodeId;
@@ -100,7 +101,8 @@ fn votes(info: &Info) -> Votes {
     }
 }
 
-/// Formats the quorum device's flags (alive, casts its vote, master wins) as corosync-quorumtool does.
+/// Formats the quorum device's flags (alive, casts its vote, master wins) as corosync-quorumtool
+/// does.
 fn device_state(info: &Info) -> Option<String> {
     let has = |flag| info.flags & flag != 0;
     has(info_flag::DEVICE_REGISTERED).then(|| {

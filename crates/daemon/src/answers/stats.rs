@@ -1,5 +1,5 @@
-//! Adds the statistics that the node's I/O driver measures to the `stats` map, with the names, types and units of corosync 3.1.7.
-//! Monitoring tools written for corosync can thus read them.
+//! Adds the statistics that the node's I/O driver measures to the `stats` map, with the names,
+//! types and units of corosync 3.1.7. Monitoring tools written for corosync can thus read them.
 
 use std::time::Duration;
 
@@ -10,9 +10,11 @@ use ringwright_totem::cmap::Value::{self as CmapValue, U8, U32, U64};
 
 use super::links::micros;
 
-/// Above this number of consecutive gather phases, corosync suspects a firewall or a broken interface.
+/// Above this number of consecutive gather phases, corosync suspects a firewall or a broken
+/// interface.
 const GATHERS_MAX: u32 = 3;
-/// Above this number of consecutive failed sends, corosync suspects a firewall or a broken network card.
+/// Above this number of consecutive failed sends, corosync suspects a firewall or a broken network
+/// card.
 const FAILED_SENDS_MAX: u32 = 10;
 
 /// Adds the driver's keys to those of node `me`.
@@ -32,14 +34,16 @@ pub(crate) fn add(keys: &mut Cmap, me: NodeId, measured: &Statistics) {
         return;
     };
     add_handle(keys, knet);
-    // corosync lists a link from the node to itself. We have no such link, so its counters are zero.
+    // corosync lists a link from the node to itself. We have no such link, so its counters are
+    // zero.
     add_link(keys, (me, 0), true, u16::MAX, &LinkStats::default());
     for it in &knet.links {
         add_link(keys, (it.node, it.link), it.is_up, it.payload, &it.stats);
     }
 }
 
-/// Adds the keys `stats.knet.handle.*`. We never compress outgoing messages, so those counters are zero.
+/// Adds the keys `stats.knet.handle.*`. We never compress outgoing messages, so those counters are
+/// zero.
 fn add_handle(keys: &mut Cmap, knet: &KnetStatistics) {
     let counters = &knet.counters;
     let counts = [
@@ -117,7 +121,8 @@ fn add_link(keys: &mut Cmap, (node, link): (NodeId, u8), is_up: bool, mtu: u16, 
         let totals = [("packets", U64(packets)), ("bytes", U64(bytes))];
         put(keys, &format!("{prefix}{direction}_total_"), totals);
         if direction == "tx" {
-            // corosync really calls this key `rx_total_retries`, although it counts retries of sends.
+            // corosync really calls this key `rx_total_retries`, although it counts retries of
+            // sends.
             put(
                 keys,
                 &prefix,

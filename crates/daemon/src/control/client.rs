@@ -1,4 +1,5 @@
-//! The client of the control socket, as used by the `ringwright` command. It uses blocking sockets, so that commands need no async runtime.
+//! The client of the control socket, as used by the `ringwright` command. It uses blocking sockets,
+//! so that commands need no async runtime.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::Shutdown;
@@ -59,8 +60,8 @@ impl Control {
         self.ask(&Request::Resources { wait_members: None })
     }
 
-    /// Returns the cluster's resources once its members agree and nothing is in progress. Fails if that takes longer than
-    /// `limit`.
+    /// Returns the cluster's resources once its members agree and nothing is in progress. Fails if
+    /// that takes longer than `limit`.
     pub fn wait_idle(&self, limit: Duration) -> Result<Resources, Failure> {
         // Accept any number of members, because nodes may be fenced or may join during the wait.
         let wait_members = Some(0);
@@ -82,7 +83,8 @@ impl Control {
         Ok(key.map(|key| key.value))
     }
 
-    /// Sends a request and returns the open connection. Use this if the request has several answers, or more input follows.
+    /// Sends a request and returns the open connection. Use this if the request has several
+    /// answers, or more input follows.
     pub fn connect(&self, request: &impl Serialize) -> Result<Connection, Failure> {
         let stream =
             UnixStream::connect(&self.path).map_err(|error| connect_error(&self.path, &error))?;
@@ -96,7 +98,8 @@ impl Control {
 }
 
 impl Connection {
-    /// Waits until an answer begins to arrive, or the connection ends. Returns false if that takes longer than `limit`.
+    /// Waits until an answer begins to arrive, or the connection ends. Returns false if that takes
+    /// longer than `limit`.
     pub fn is_answered_within(&mut self, limit: Duration) -> bool {
         self.input.get_ref().set_read_timeout(Some(limit)).is_ok() && self.input.fill_buf().is_ok()
     }

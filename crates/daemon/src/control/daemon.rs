@@ -1,4 +1,5 @@
-//! The command line of the daemon. It is defined here because both `ringwrightd` and `ringwright node` accept it.
+//! The command line of the daemon. It is defined here because both `ringwrightd` and
+//! `ringwright node` accept it.
 
 use std::path::PathBuf;
 
@@ -21,7 +22,8 @@ Exit statuses:
   21   the stored ring id cannot be read
   255  an operator on another node killed this node";
 
-/// Run the node of a corosync.conf in the foreground until SIGTERM or SIGINT; it then leaves the ring cleanly
+/// Run the node of a corosync.conf in the foreground until SIGTERM or SIGINT; it then leaves the
+/// ring cleanly
 ///
 /// Equivalent to `ringwright node`, whose help has more details.
 #[derive(Debug, Parser)]

@@ -1,8 +1,9 @@
-//! The protocol of the daemon's control socket: requests, answers, and a blocking client. The `ringwright` command uses it to query and
-//! change a running node, and `ringwright-daemon` implements the server.
+//! The protocol of the daemon's control socket: requests, answers, and a blocking client. The
+//! `ringwright` command uses it to query and change a running node, and `ringwright-daemon`
+//! implements the server.
 //!
-//! Each connection carries one [`Request`], as a line of JSON. The daemon replies with one line that holds an [`Answer`], or with one line
-//! per event if the request subscribes to events.
+//! Each connection carries one [`Request`], as a line of JSON. The daemon replies with one line
+//! that holds an [`Answer`], or with one line per event if the request subscribes to events.
 
 pub mod client;
 pub mod daemon;
@@ -16,17 +17,20 @@ use nix::unistd::geteuid;
 pub use ringwright_runtime::control::Answer;
 use serde::{Deserialize, Serialize};
 
-/// Maximum number of simultaneous clients. The remaining file descriptors are for leases, stores and agents.
+/// Maximum number of simultaneous clients. The remaining file descriptors are for leases, stores
+/// and agents.
 pub const CLIENTS_MAX: usize = 100;
 
-/// Maximum number of clients with a long-lived connection, such as subscribers to events. It is below [`CLIENTS_MAX`], so that an
-/// operator's command can always connect.
+/// Maximum number of clients with a long-lived connection, such as subscribers to events. It is
+/// below [`CLIENTS_MAX`], so that an operator's command can always connect.
 pub const STREAMING_CLIENTS_MAX: usize = 80;
 
-/// Maximum length of a request in bytes. It is enough for the largest configuration, even if JSON has to escape every byte.
+/// Maximum length of a request in bytes. It is enough for the largest configuration, even if JSON
+/// has to escape every byte.
 pub const REQUEST_MAX: u64 = 8 << 20;
 
-/// Maximum length of an answer in bytes. It is enough for a configuration together with the status of many nodes.
+/// Maximum length of an answer in bytes. It is enough for a configuration together with the status
+/// of many nodes.
 pub const ANSWER_MAX: u64 = 64 << 20;
 
 /// A client's request.
@@ -35,7 +39,8 @@ pub const ANSWER_MAX: u64 = 64 << 20;
 pub enum Request {
     /// Asks for the node's [`report::Status`].
     Status {
-        /// If set, the daemon only answers once its ring is synchronised and has exactly this number of members.
+        /// If set, the daemon only answers once its ring is synchronised and has exactly this
+        /// number of members.
         wait_members: Option<usize>,
     },
     /// Returns a [`report::Quorum`].
@@ -61,10 +66,11 @@ pub enum Request {
         /// The node's new number of votes.
         votes: u32,
     },
-    /// Ends `wait_for_all`, so that the partition can become quorate although some nodes have never been seen.
+    /// Ends `wait_for_all`, so that the partition can become quorate although some nodes have never
+    /// been seen.
     CancelWaitForAll,
-    /// Makes all members reload their corosync.conf. The answer has the notices about the files, such as keys that need a restart, or the
-    /// reason why a file is not used.
+    /// Makes all members reload their corosync.conf. The answer has the notices about the files,
+    /// such as keys that need a restart, or the reason why a file is not used.
     Reload,
     /// Reports the [`report::GroupEvent`]s of a group until the client hangs up.
     Watch {
@@ -73,25 +79,26 @@ pub enum Request {
     },
     /// Asks for the state of the cluster's [`resources::Resources`].
     Resources {
-        /// If set, the daemon only answers once this number of members agree on the state and no action is in progress. 0 accepts any
-        /// number.
+        /// If set, the daemon only answers once this number of members agree on the state and no
+        /// action is in progress. 0 accepts any number.
         wait_members: Option<usize>,
     },
     /// Returns the [`resources::Nodes`].
     Nodes,
     /// Returns the [`resources::Cib`].
     Cib,
-    /// Asks for the CIB as the scheduler sees it. In this version, resources that can't be run are unmanaged, and leased resources are no
-    /// longer listed on lost nodes.
+    /// Asks for the CIB as the scheduler sees it. In this version, resources that can't be run are
+    /// unmanaged, and leased resources are no longer listed on lost nodes.
     PlacedCib,
     /// Changes the shared state; returns the new version as text once every member has stored it.
     Change(resources::Change),
-    /// Stops this node's resources ahead of a stop of the daemon, and answers once the node could leave.
+    /// Stops this node's resources ahead of a stop of the daemon, and answers once the node could
+    /// leave.
     StopResources,
     /// Reports [`resources::DescribedEvent`]s until the client hangs up.
     ResourceEvents,
-    /// Sends messages to a process group. The client then writes one [`report::Payload`] per line, and shuts down its side of the
-    /// connection. The answer is the number of delivered messages.
+    /// Sends messages to a process group. The client then writes one [`report::Payload`] per line,
+    /// and shuts down its side of the connection. The answer is the number of delivered messages.
     Send {
         /// The group's name.
         group: String,

@@ -1,5 +1,5 @@
-//! The daemon's answers about the ring, its quorum, its links and its process groups. The `ringwright` command formats them as text, or
-//! prints them as they are for `--json`.
+//! The daemon's answers about the ring, its quorum, its links and its process groups. The
+//! `ringwright` command formats them as text, or prints them as they are for `--json`.
 
 use std::fmt::Write;
 
@@ -24,7 +24,8 @@ pub struct Status {
     pub ring: Option<String>,
     /// True if this partition has quorum.
     pub quorate: bool,
-    /// True if the services have been synchronised on the current ring, so that local clients are served.
+    /// True if the services have been synchronised on the current ring, so that local clients are
+    /// served.
     pub synchronised: bool,
     /// The ring's mode of failure detection; `None` while the node waits for its address.
     pub detection: Option<Detection>,
@@ -150,7 +151,8 @@ pub struct Voter {
     pub votes: u32,
     /// True for the node that answers.
     pub local: bool,
-    /// State of its quorum device as abbreviated by corosync-quorumtool; `None` if none is registered.
+    /// State of its quorum device as abbreviated by corosync-quorumtool; `None` if none is
+    /// registered.
     pub device: Option<String>,
 }
 
@@ -197,7 +199,8 @@ pub struct Link {
     pub latency_us: u64,
     /// Number of times the link has failed.
     pub failures: u64,
-    /// True if the link is down, and packets arrive on it that can't be decrypted. The other node then has a different key, cipher or hash.
+    /// True if the link is down, and packets arrive on it that can't be decrypted. The other node
+    /// then has a different key, cipher or hash.
     pub other_key: bool,
 }
 

@@ -1,5 +1,6 @@
-//! The daemon's answers about resources, and the changes that it accepts. They mirror the types of the resource manager, in a form that
-//! serializes to JSON and that clients can use without depending on the manager.
+//! The daemon's answers about resources, and the changes that it accepts. They mirror the types of
+//! the resource manager, in a form that serializes to JSON and that clients can use without
+//! depending on the manager.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use serde::{Deserialize, Serialize};
 pub struct Resources {
     /// The name of the node that answers.
     pub node: String,
-    /// True if the members agree on one state; until then, everything else is only this node's view.
+    /// True if the members agree on one state; until then, everything else is only this node's
+    /// view.
     pub settled: bool,
     /// True if Pacemaker runs this cluster's resources.
     pub pacemaker: bool,
@@ -24,7 +26,8 @@ pub struct Resources {
     pub now: u64,
     /// Every node in the nodelist or the configuration, sorted by id.
     pub nodes: Vec<ClusterNode>,
-    /// Every configured resource, in the order of the configuration; groups and clones by their instances.
+    /// Every configured resource, in the order of the configuration; groups and clones by their
+    /// instances.
     pub resources: Vec<Resource>,
     /// Failed actions, with the latest result of each.
     pub failures: Vec<Failure>,
@@ -53,7 +56,8 @@ pub struct Resources {
 pub struct PastFencing {
     /// Name of the node to fence.
     pub node: String,
-    /// The name of the member that ran the fence agents, or on which an operator confirmed that the node is off.
+    /// The name of the member that ran the fence agents, or on which an operator confirmed that the
+    /// node is off.
     pub by: String,
     /// True if an operator confirmed that the node is off, instead of a fence device.
     pub confirmed: bool,
@@ -147,7 +151,8 @@ pub struct Resource {
     /// The action that is changing its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changing: Option<Changing>,
-    /// Why the resource doesn't run, and what would change that. The client fills this in, not the daemon.
+    /// Why the resource doesn't run, and what would change that. The client fills this in, not the
+    /// daemon.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
 }
@@ -201,13 +206,15 @@ pub struct Lease {
 pub struct Cib {
     /// `admin_epoch.epoch.num_updates`.
     pub version: String,
-    /// The `admin_epoch` and `epoch` of the configuration, to be passed as `base` in [`Change::Replace`].
+    /// The `admin_epoch` and `epoch` of the configuration, to be passed as `base` in
+    /// [`Change::Replace`].
     pub base: (u64, u64),
     /// The complete document as XML, with its status.
     pub xml: String,
 }
 
-/// A change to the cluster's resources. The answer is the new version of the configuration, once every member has stored it.
+/// A change to the cluster's resources. The answer is the new version of the configuration, once
+/// every member has stored it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
@@ -215,8 +222,9 @@ pub enum Change {
     Replace {
         /// The whole document.
         xml: String,
-        /// The `admin_epoch` and `epoch` of the configuration on which this one is based. If set, the change fails when someone else has
-        /// changed the configuration since, so that the client can read it again.
+        /// The `admin_epoch` and `epoch` of the configuration on which this one is based. If set,
+        /// the change fails when someone else has changed the configuration since, so that the
+        /// client can read it again.
         base: Option<(u64, u64)>,
     },
     /// Clears histories and failures.
@@ -237,8 +245,8 @@ pub enum Change {
         /// True if the attribute is only for agents, and hidden from rules.
         #[serde(default)]
         private: bool,
-        /// The dampening delay in milliseconds: the time before the cluster learns of the new value. `None` keeps the attribute's previous
-        /// delay.
+        /// The dampening delay in milliseconds: the time before the cluster learns of the new
+        /// value. `None` keeps the attribute's previous delay.
         #[serde(default)]
         delay_ms: Option<u64>,
     },
@@ -319,7 +327,8 @@ pub enum ResourceEvent {
         /// The agent's message.
         reason: String,
     },
-    /// The start of a resource is delayed until the leases of its previous holders have certainly expired.
+    /// The start of a resource is delayed until the leases of its previous holders have certainly
+    /// expired.
     Waits {
         /// The resource.
         resource: String,

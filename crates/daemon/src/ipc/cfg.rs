@@ -1,5 +1,5 @@
-//! The `cfg` service, as used by `corosync-cfgtool` and Pacemaker. Through it, a client reads the state of the links, reloads the
-//! configuration, kills another node, or shuts this node down.
+//! The `cfg` service, as used by `corosync-cfgtool` and Pacemaker. Through it, a client reads the
+//! state of the links, reloads the configuration, kills another node, or shuts this node down.
 
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -118,7 +118,8 @@ impl Session {
 
     /// Stops the daemon if the other clients agree.
     async fn shut_down(&self, kind: Shutdown) -> Code {
-        // If Pacemaker is refused its process groups, it treats that as a fatal error and tries to stop the cluster daemon too.
+        // If Pacemaker is refused its process groups, it treats that as a fatal error and tries to
+        // stop the cluster daemon too.
         if self.is_pacemaker && self.hub.daemon.has_resources().await {
             warn!("Pacemaker may not shut this node down: ringwright runs resources here");
             return Code::Access;
@@ -154,7 +155,8 @@ impl Session {
         daemon.file.addresses(node)
     }
 
-    /// Returns the links to a node. With udpu, there is one, and corosync reports the peer's address as the source.
+    /// Returns the links to a node. With udpu, there is one, and corosync reports the peer's
+    /// address as the source.
     async fn links(&self, node: NodeId) -> Vec<Link> {
         let daemon = &self.hub.daemon;
         let states = daemon.handle.links().await.unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The `cmap` service, as used by `corosync-cmapctl`. Through it, a client reads, changes and tracks the keys of the configuration map or
-//! the statistics.
+//! The `cmap` service, as used by `corosync-cmapctl`. Through it, a client reads, changes and
+//! tracks the keys of the configuration map or the statistics.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -31,8 +31,9 @@ const READ_ONLY: [&str; 7] = [
     "uidgid.config.",
 ];
 
-/// The prefixes of the keys whose change corosync acts on, but this daemon wouldn't: it takes its settings only from corosync.conf, and has
-/// no blackbox. Changing them is refused rather than ignored.
+/// The prefixes of the keys whose change corosync acts on, but this daemon wouldn't: it takes its
+/// settings only from corosync.conf, and has no blackbox. Changing them is refused rather than
+/// ignored.
 const WITHOUT_EFFECT: [&str; 5] = [
     "logging.",
     "quorum.",

@@ -1,5 +1,6 @@
-//! The `cpg` service (closed process groups), on which Pacemaker, dlm and pmxcfs are built. Through it, a client joins a group and sends
-//! totally ordered messages. The module `groups` delivers the group's events.
+//! The `cpg` service (closed process groups), on which Pacemaker, dlm and pmxcfs are built. Through
+//! it, a client joins a group and sends totally ordered messages. The module `groups` delivers the
+//! group's events.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -195,7 +196,8 @@ impl Session {
         membership.session.as_ref().filter(|_| may_send)
     }
 
-    /// Sends a message. This waits while the ring's send queue is full, which holds back the client's further requests.
+    /// Sends a message. This waits while the ring's send queue is full, which holds back the
+    /// client's further requests.
     async fn send(&self, session: &GroupSession, payload: Bytes) {
         self.outbox.wait_for_reader().await;
         if let Err(error) = session.send(payload).await {
@@ -222,8 +224,8 @@ impl Session {
         }
     }
 
-    /// Returns groups or processes in corosync's order: the newest group first, and in a group the first member, then the others from
-    /// the last to the second.
+    /// Returns groups or processes in corosync's order: the newest group first, and in a group the
+    /// first member, then the others from the last to the second.
     async fn list(
         &self,
         only: GroupName,

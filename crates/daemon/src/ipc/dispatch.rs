@@ -1,4 +1,5 @@
-//! Dispatches the node's events to the sessions: messages of process groups, new rings, and changes of quorum.
+//! Dispatches the node's events to the sessions: messages of process groups, new rings, and changes
+//! of quorum.
 //!
 //! A single task does this, so that all clients see the events in the same order.
 
@@ -18,13 +19,16 @@ use super::view::{Update, View, Votes};
 /// The most events that are dispatched before the sessions' tasks get a turn to send them.
 const BATCH_MAX: usize = 256;
 
-/// The most events that are buffered while this task waits for an answer from the node. A full send queue holds about 20,000 messages.
+/// The most events that are buffered while this task waits for an answer from the node. A full send
+/// queue holds about 20,000 messages.
 const AHEAD_MAX: usize = 1 << 20;
 
-/// What is known about a change of the ring while its services are being synchronised. Clients are told the result at the end.
+/// What is known about a change of the ring while its services are being synchronised. Clients are
+/// told the result at the end.
 #[derive(Default)]
 struct RingChange {
-    /// The members of the transitional configuration, which move from the old ring to the new one together.
+    /// The members of the transitional configuration, which move from the old ring to the new one
+    /// together.
     together: Vec<NodeId>,
     /// Members of the new ring.
     members: Vec<NodeId>,
@@ -44,8 +48,8 @@ pub(super) async fn dispatch_events(hub: &Rc<Hub>) {
             end = feed.recv_many(&mut events, BATCH_MAX).await;
         }
         let (batch, received) = (take(&mut events), replace(&mut end, Ok(())));
-        // Keep reading while the batch is handled. Handling may query the node, which only answers after it has delivered its backlog, and
-        // that backlog may not fit into the feed.
+        // Keep reading while the batch is handled. Handling may query the node, which only answers
+        // after it has delivered its backlog, and that backlog may not fit into the feed.
         let read_ahead = async {
             while end.is_ok() && events.len() < AHEAD_MAX {
                 end = feed.recv_many(&mut events, AHEAD_MAX).await;
@@ -64,7 +68,8 @@ pub(super) async fn dispatch_events(hub: &Rc<Hub>) {
                 // The clients would wait forever for the lost messages, so make them reconnect.
                 error!("{count} events were lost: disconnecting all processes in groups");
                 hub.groups.disconnect();
-                // The end of a synchronisation may be among the lost events. It may also still come, so `progress` keeps the members.
+                // The end of a synchronisation may be among the lost events. It may also still
+                // come, so `progress` keeps the members.
                 hub.new_ring.send_replace(None);
             }
         }
@@ -82,7 +87,8 @@ async fn handle_batch(hub: &Rc<Hub>, events: Vec<NodeEvent>, progress: &mut Ring
             NodeEvent::Node(event) => {
                 is_map_stale |= match event {
                     Event::Ring(_) | Event::Undeliverable { .. } => false,
-                    // Every member sends its version during a synchronisation. One refresh at the end is enough.
+                    // Every member sends its version during a synchronisation. One refresh at the
+                    // end is enough.
                     Event::ConfigVersion { .. } => !progress.is_running,
                     _ => true,
                 };
@@ -128,8 +134,8 @@ impl Hub {
         }
     }
 
-    /// Tells the clients about the new ring. A node that is in both rings, but was in another partition in between, is reported as having
-    /// left and joined.
+    /// Tells the clients about the new ring. A node that is in both rings, but was in another
+    /// partition in between, is reported as having left and joined.
     fn synchronise(
         &self,
         ring: ringwright_totem::RingId,

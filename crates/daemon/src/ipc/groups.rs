@@ -1,5 +1,6 @@
-//! Delivers the events of process groups to the local clients of the `cpg` service. It knows which local process is in which group, and
-//! converts each message or membership change to corosync's format.
+//! Delivers the events of process groups to the local clients of the `cpg` service. It knows which
+//! local process is in which group, and converts each message or membership change to corosync's
+//! format.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -43,7 +44,8 @@ pub(super) enum State {
 pub(super) struct Groups {
     /// The local processes in each group.
     processes: RefCell<BTreeMap<GroupName, Vec<Rc<Process>>>>,
-    /// Every connection to the `cpg` service, whether it is in a group or not. All of them are told about new rings.
+    /// Every connection to the `cpg` service, whether it is in a group or not. All of them are told
+    /// about new rings.
     connections: RefCell<Vec<Weak<Outbox>>>,
 }
 
@@ -138,8 +140,8 @@ fn push(processes: &[Rc<Process>], events: impl Iterator<Item = Message>) {
 }
 
 impl Process {
-    /// Reports a change of the group's members. As in corosync, those that left and those that joined are two separate events, in this
-    /// order.
+    /// Reports a change of the group's members. As in corosync, those that left and those that
+    /// joined are two separate events, in this order.
     fn notify_members(
         &self,
         group: &GroupName,

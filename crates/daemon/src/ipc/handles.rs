@@ -1,8 +1,10 @@
-//! A table of the objects that a client refers to by number, such as its open iterations and trackers.
+//! A table of the objects that a client refers to by number, such as its open iterations and
+//! trackers.
 
 use std::collections::BTreeMap;
 
-/// Maximum number of open handles of one connection. corosync's tools often don't close theirs, so the oldest is dropped beyond this.
+/// Maximum number of open handles of one connection. corosync's tools often don't close theirs, so
+/// the oldest is dropped beyond this.
 const OPEN_MAX: usize = 256;
 
 /// The open handles of one connection.

@@ -1,5 +1,5 @@
-//! [`Hub`], the state that all sessions of corosync's services share. The module `dispatch` updates it, and the sessions read it to answer
-//! requests.
+//! [`Hub`], the state that all sessions of corosync's services share. The module `dispatch` updates
+//! it, and the sessions read it to answer requests.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -25,7 +25,8 @@ pub(super) struct Hub {
     pub(super) view: RefCell<View>,
     /// The new ring and its members, while its services are being synchronised.
     pub(super) new_ring: watch::Sender<Option<(RingId, Vec<NodeId>)>>,
-    /// True once the services have been synchronised for the first time. Until then, clients are told to try again.
+    /// True once the services have been synchronised for the first time. Until then, clients are
+    /// told to try again.
     pub(super) is_ready: Cell<bool>,
     /// The sessions that are told about new rings and changes of quorum.
     pub(super) listeners: Listeners,

@@ -1,7 +1,7 @@
 //! The queue of events for one client.
 //!
-//! The node can't wait for a slow client, so events that don't fit into the client's buffer are queued here. A client that falls too far
-//! behind is disconnected.
+//! The node can't wait for a slow client, so events that don't fit into the client's buffer are
+//! queued here. A client that falls too far behind is disconnected.
 
 use std::cell::{Cell, RefCell};
 use std::convert::Infallible;
@@ -13,12 +13,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::libqb::{Events, Message};
 
-/// The shortest and the longest pause between attempts to send to a client whose ring buffer is full. Polling is necessary, because clients
-/// don't signal that they have read.
+/// The shortest and the longest pause between attempts to send to a client whose ring buffer is
+/// full. Polling is necessary, because clients don't signal that they have read.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(10));
 
-/// The longest delay of a message from a client that reads no events. Many clients read nothing while they send, or while they retry a call
-/// that found the request queue full.
+/// The longest delay of a message from a client that reads no events. Many clients read nothing
+/// while they send, or while they retry a call that found the request queue full.
 const STALL_MAX: Duration = Duration::from_millis(20);
 
 /// Queues the events for one client, and sends them.
@@ -28,11 +28,13 @@ pub(super) struct Outbox {
     events: RefCell<Events>,
     /// Wakes [`Outbox::run`] when an event has been queued or the connection must end.
     has_events: Notify,
-    /// The number of flushes that have sent at least one event. A change shows that the client is reading.
+    /// The number of flushes that have sent at least one event. A change shows that the client is
+    /// reading.
     sent: Cell<u64>,
     /// True if the client has read no event for [`STALL_MAX`], and none since.
     is_stalled: Cell<bool>,
-    /// If set, the reason why the connection must end. The client has missed an event, so it must not get any later one.
+    /// If set, the reason why the connection must end. The client has missed an event, so it must
+    /// not get any later one.
     closed: Cell<Option<&'static str>>,
 }
 
@@ -47,14 +49,16 @@ impl Outbox {
         }
     }
 
-    /// Sends an event at once if it fits, so that the client has it before the response to the request that caused it.
+    /// Sends an event at once if it fits, so that the client has it before the response to the
+    /// request that caused it.
     pub(super) fn send(&self, event: Message) {
         self.push(event);
         // If the client has disconnected, its own task notices.
         let _ = self.flush();
     }
 
-    /// Queues an event, to be sent with others. If too many are queued, [`Outbox::run`] ends the connection.
+    /// Queues an event, to be sent with others. If too many are queued, [`Outbox::run`] ends the
+    /// connection.
     pub(super) fn push(&self, event: Message) {
         if self.closed.get().is_none() && self.events.borrow_mut().push(event).is_err() {
             self.closed.set(Some("it doesn't read its events"));
@@ -86,10 +90,12 @@ impl Outbox {
         self.events.borrow().is_behind()
     }
 
-    /// Backpressure for a client that sends faster than it reads, and would eventually be disconnected.
+    /// Backpressure for a client that sends faster than it reads, and would eventually be
+    /// disconnected.
     ///
-    /// If the client is far behind, this waits until it has read one more event, but at most [`STALL_MAX`]. Waiting for more could
-    /// deadlock, because the client may read nothing until its next message has been accepted.
+    /// If the client is far behind, this waits until it has read one more event, but at most
+    /// [`STALL_MAX`]. Waiting for more could deadlock, because the client may read nothing until
+    /// its next message has been accepted.
     pub(super) async fn wait_for_reader(&self) {
         if !self.is_behind() || self.is_stalled.get() {
             return;

@@ -1,5 +1,5 @@
-//! The `quorum` service, through which a client such as Pacemaker asks whether the partition is quorate, and subscribes to changes of
-//! quorum and membership.
+//! The `quorum` service, through which a client such as Pacemaker asks whether the partition is
+//! quorate, and subscribes to changes of quorum and membership.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -29,7 +29,8 @@ pub(super) struct Session {
 struct Tracker {
     /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// The version of libquorum's callbacks that the client uses: 0, or 1 with separate events for the membership.
+    /// The version of libquorum's callbacks that the client uses: 0, or 1 with separate events for
+    /// the membership.
     model: Cell<u32>,
     /// True if the client has subscribed to changes.
     is_tracking: Cell<bool>,

@@ -1,5 +1,5 @@
-//! Listens on the sockets of corosync's services, checks each client's permissions, and runs a task for each connection. The task passes
-//! the client's requests to a session of the service.
+//! Listens on the sockets of corosync's services, checks each client's permissions, and runs a task
+//! for each connection. The task passes the client's requests to a session of the service.
 
 use std::io;
 use std::rc::Rc;
@@ -25,7 +25,8 @@ use crate::server::Daemon;
 /// How often the statistics are refreshed while a client tracks them.
 const STATS_PERIOD: Duration = Duration::from_millis(1500);
 
-/// Serves clients while the node runs. Returns early if the sockets can't be opened. `stop` is notified when a client requests a shutdown.
+/// Serves clients while the node runs. Returns early if the sockets can't be opened. `stop` is
+/// notified when a client requests a shutdown.
 pub(crate) async fn serve(daemon: Rc<Daemon>, stop: Rc<Notify>) {
     if !SUPPORTED {
         info!("corosync's tools and Pacemaker can't connect: they need a 64-bit machine");
@@ -66,7 +67,8 @@ impl Hub {
         }
     }
 
-    /// Completes the handshake with a client, and serves it until it disconnects. A client without permission is refused.
+    /// Completes the handshake with a client, and serves it until it disconnects. A client without
+    /// permission is refused.
     async fn receive(self: Rc<Self>, service: Service, handshake: Handshake) {
         let (name, pid, uid) = (service.name(), handshake.pid(), handshake.uid());
         let Some(pending) = self.daemon.ipc_clients.begin_handshake(uid) else {
@@ -147,7 +149,8 @@ async fn accept(hub: Rc<Hub>, listener: Listener) {
                     ipc_clients.spawn_local(Rc::clone(&hub).receive(listener.service(), handshake));
                 }
                 Err(error) => {
-                    // The daemon is probably out of file descriptors, so wait for clients to disconnect.
+                    // The daemon is probably out of file descriptors, so wait for clients to
+                    // disconnect.
                     warn!("socket {}: {error}", listener.service().name());
                     sleep(Duration::from_secs(1)).await;
                 }
@@ -168,11 +171,13 @@ async fn answer(
     let mut batch = Vec::new();
     loop {
         requests.recv(&mut batch).await?;
-        // Clients don't signal that they have read events, but one that sends a request may just have done so.
+        // Clients don't signal that they have read events, but one that sends a request may just
+        // have done so.
         outbox.flush()?;
         for request in batch.drain(..) {
             client.requests.update(|count| count + 1);
-            // As in corosync, requests wait for a new ring, whose quorum may differ. The synchronisation itself may wait for a quorum device.
+            // As in corosync, requests wait for a new ring, whose quorum may differ. The
+            // synchronisation itself may wait for a quorum device.
             if !matches!(session, Session::Votequorum(_)) {
                 hub.synchronised().await;
             }

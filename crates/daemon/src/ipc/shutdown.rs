@@ -1,7 +1,7 @@
 //! The vote on a shutdown that a client has requested through the `cfg` service.
 //!
-//! As in corosync, every other client that tracks shutdowns is asked first and can veto it. This keeps `corosync-cfgtool -H` from stopping
-//! the daemon under a running Pacemaker.
+//! As in corosync, every other client that tracks shutdowns is asked first and can veto it. This
+//! keeps `corosync-cfgtool -H` from stopping the daemon under a running Pacemaker.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -61,7 +61,8 @@ impl Shutdowns {
         clients.retain(|other| !Rc::ptr_eq(other, client));
     }
 
-    /// Asks the other clients whether the daemon may stop. Not answering within `time` counts as an objection.
+    /// Asks the other clients whether the daemon may stop. Not answering within `time` counts as an
+    /// objection.
     pub(super) async fn ask(
         &self,
         kind: Shutdown,

@@ -1,7 +1,8 @@
 //! Counts the membership subscribers: clients that have joined a process group or track quorum.
 //!
-//! Such a client, for example Pacemaker, may fence a node that leaves the ring. So while there is one, the ring uses corosync's
-//! conservative timeouts (`patient`), and a short pause gets nobody fenced.
+//! Such a client, for example Pacemaker, may fence a node that leaves the ring. So while there is
+//! one, the ring uses corosync's conservative timeouts (`patient`), and a short pause gets nobody
+//! fenced.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,7 +12,8 @@ use ringwright_runtime::NodeHandle;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-/// How long the ring stays patient after the last subscriber has gone, because that client may only be restarting.
+/// How long the ring stays patient after the last subscriber has gone, because that client may only
+/// be restarting.
 const LINGER: Duration = Duration::from_mins(1);
 
 /// The local clients that subscribe to the membership.
@@ -33,8 +35,8 @@ impl Drop for Subscription {
 }
 
 impl MembershipSubscribers {
-    /// Adds a subscription, and returns once `node` has switched to conservative timeouts. The other members thus learn of the switch
-    /// before they receive anything from the client.
+    /// Adds a subscription, and returns once `node` has switched to conservative timeouts. The
+    /// other members thus learn of the switch before they receive anything from the client.
     pub(super) async fn add(self: &Rc<Self>, node: &NodeHandle) -> Subscription {
         self.change(|count| count + 1);
         let subscription = Subscription(Rc::clone(self));
@@ -58,7 +60,8 @@ impl MembershipSubscribers {
     pub(super) async fn watch(&self, node: &NodeHandle) {
         loop {
             self.wait_until_all_gone().await;
-            // This can't undo a new subscription, because that subscriber's request reaches the node after this one.
+            // This can't undo a new subscription, because that subscriber's request reaches the
+            // node after this one.
             let _ = node.set_conservative_timeouts(false).await;
         }
     }

@@ -1,4 +1,5 @@
-//! The ring and its quorum as clients see them, and the updates that are sent to sessions when they change.
+//! The ring and its quorum as clients see them, and the updates that are sent to sessions when they
+//! change.
 
 use std::rc::Rc;
 
@@ -6,8 +7,8 @@ use ringwright_node::unstable::Stack;
 use ringwright_totem::quorum::{NodeState, info_flag};
 use ringwright_totem::{NodeId, RingId};
 
-/// The state that clients see. It only changes at the end of a synchronisation and when votes are counted, so clients never see a ring that
-/// is still forming.
+/// The state that clients see. It only changes at the end of a synchronisation and when votes are
+/// counted, so clients never see a ring that is still forming.
 #[derive(Clone, Debug, Default)]
 pub(super) struct View {
     /// The id of the ring.

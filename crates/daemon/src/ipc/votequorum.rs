@@ -1,5 +1,5 @@
-//! The `votequorum` service, as used by `corosync-quorumtool` and `corosync-qdevice`. Through it, a client reads and changes votes, and
-//! registers and operates this node's quorum device.
+//! The `votequorum` service, as used by `corosync-quorumtool` and `corosync-qdevice`. Through it, a
+//! client reads and changes votes, and registers and operates this node's quorum device.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -32,7 +32,8 @@ pub(super) struct Session {
 struct Tracker {
     /// The queue of events for this client.
     outbox: Rc<Outbox>,
-    /// A value chosen by the client, which is sent back with each event; `None` if the client isn't tracking.
+    /// A value chosen by the client, which is sent back with each event; `None` if the client isn't
+    /// tracking.
     context: Cell<Option<u64>>,
 }
 
@@ -75,7 +76,8 @@ impl Session {
     fn track(&self, context: u64, flags: u32) -> Code {
         if flags & (track::CURRENT | track::CHANGES) != 0 {
             let view = self.hub.view.borrow();
-            // A ring is announced when its synchronisation begins, so this client would otherwise never learn of it.
+            // A ring is announced when its synchronisation begins, so this client would otherwise
+            // never learn of it.
             let nodes = match &*self.hub.new_ring.borrow() {
                 Some((ring, members)) => votequorum::nodes(context, *ring, members),
                 None => votequorum::nodes(context, view.ring, &view.members),

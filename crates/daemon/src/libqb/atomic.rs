@@ -1,10 +1,13 @@
-//! Atomic operations on the header of a shared-memory ring buffer: its read and write positions, and its semaphore.
+//! Atomic operations on the header of a shared-memory ring buffer: its read and write positions,
+//! and its semaphore.
 //!
-//! The client maps the same file, and may change or truncate it at any time. An access to a truncated mapping would kill this process, so
-//! the kernel performs each operation for us, through `futex(2)`, and returns an error if the page is gone.
+//! The client maps the same file, and may change or truncate it at any time. An access to a
+//! truncated mapping would kill this process, so the kernel performs each operation for us, through
+//! `futex(2)`, and returns an error if the page is gone.
 //!
-//! `pread` and `pwrite` alone are not enough, because the kernel may copy a word byte by byte. A position that is half old and half new can
-//! lie ahead of the true position, and the writer would then overwrite messages that have not been read.
+//! `pread` and `pwrite` alone are not enough, because the kernel may copy a word byte by byte. A
+//! position that is half old and half new can lie ahead of the true position, and the writer would
+//! then overwrite messages that have not been read.
 
 use std::fs::File;
 use std::io;
@@ -12,7 +15,8 @@ use std::os::unix::fs::FileExt;
 
 use memmap2::{MmapOptions, MmapRaw};
 
-/// The bytes of a new, process-shared `sem_t` of glibc on a 64-bit machine: u32 value (0), u32 waiters, i32 0x80, and zeros.
+/// The bytes of a new, process-shared `sem_t` of glibc on a 64-bit machine: u32 value (0), u32
+/// waiters, i32 0x80, and zeros.
 pub(crate) const NEW_SEMAPHORE: [u8; 32] = {
     let mut bytes = [0; 32];
     bytes[8] = 0x80;
@@ -25,7 +29,8 @@ const OPERAND_MAX: usize = 2047;
 /// How often [`MappedHeader::load`] reads a word that keeps changing, before it gives up.
 const LOAD_ATTEMPTS: usize = 16;
 
-/// A header file whose aligned 32-bit words can be read and changed atomically. All offsets are in bytes.
+/// A header file whose aligned 32-bit words can be read and changed atomically. All offsets are in
+/// bytes.
 #[derive(Debug)]
 pub(crate) struct MappedHeader {
     /// The file, for access that need not be atomic.
@@ -41,12 +46,14 @@ impl MappedHeader {
         Ok(Self { file, map })
     }
 
-    /// Returns a value that the word really had during this call, or `None` if the client changes the word too quickly to tell.
+    /// Returns a value that the word really had during this call, or `None` if the client changes
+    /// the word too quickly to tell.
     pub(crate) fn load(&self, at: usize) -> io::Result<Option<u32>> {
         for _ in 0..LOAD_ATTEMPTS {
             let mut bytes = [0; 4];
             self.file.read_exact_at(&mut bytes, at as u64)?;
-            // The kernel answers `WouldBlock` if the word differs from the value that was read, which may then be torn. Read it again.
+            // The kernel answers `WouldBlock` if the word differs from the value that was read,
+            // which may then be torn. Read it again.
             match self.futex(at, libc::FUTEX_CMP_REQUEUE, 0, i32::from_le_bytes(bytes)) {
                 Ok(()) => return Ok(Some(u32::from_le_bytes(bytes))),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
@@ -56,8 +63,9 @@ impl MappedHeader {
         Ok(None)
     }
 
-    /// Moves a position that only this process writes from `old` to `new`. The client may see values in between, in the order of the ring
-    /// buffer. These are harmless: they understate how much has been read or written.
+    /// Moves a position that only this process writes from `old` to `new`. The client may see
+    /// values in between, in the order of the ring buffer. These are harmless: they understate how
+    /// much has been read or written.
     pub(crate) fn advance(&self, at: usize, mut old: usize, new: usize) -> io::Result<()> {
         if new < old {
             // The position has wrapped around the end of the ring buffer.
@@ -75,7 +83,8 @@ impl MappedHeader {
         self.modify(at, libc::FUTEX_OP_ADD, operand(distance), 0)
     }
 
-    /// Adds `count` to the semaphore at `at` and wakes as many waiters, like `count` calls of `sem_post`.
+    /// Adds `count` to the semaphore at `at` and wakes as many waiters, like `count` calls of
+    /// `sem_post`.
     pub(crate) fn post(&self, at: usize, mut count: usize) -> io::Result<()> {
         while count > 0 {
             let step = count.min(OPERAND_MAX);
@@ -85,7 +94,8 @@ impl MappedHeader {
         Ok(())
     }
 
-    /// Subtracts `count` from the semaphore at `at`, like `count` successful calls of `sem_trywait`.
+    /// Subtracts `count` from the semaphore at `at`, like `count` successful calls of
+    /// `sem_trywait`.
     pub(crate) fn take(&self, at: usize, mut count: usize) -> io::Result<()> {
         while count > 0 {
             let step = count.min(OPERAND_MAX);
@@ -95,9 +105,11 @@ impl MappedHeader {
         Ok(())
     }
 
-    /// Applies a `FUTEX_OP_*` operation to a word, and wakes up to `wake` threads that wait on the word.
+    /// Applies a `FUTEX_OP_*` operation to a word, and wakes up to `wake` threads that wait on the
+    /// word.
     fn modify(&self, at: usize, operation: i32, operand: i32, wake: usize) -> io::Result<()> {
-        // The encoding also has room for a comparison. It doesn't matter here, since it would wake 0 further waiters.
+        // The encoding also has room for a comparison. It doesn't matter here, since it would wake
+        // 0 further waiters.
         let encoded = (operation << 28) | ((operand & 0xfff) << 12);
         self.futex(at, libc::FUTEX_WAKE_OP, wake, encoded)
     }
@@ -110,8 +122,8 @@ impl MappedHeader {
         );
         let word = self.map.as_mut_ptr().wrapping_add(at);
         #[expect(unsafe_code, reason = "std has no futex operations")]
-        // SAFETY: the kernel checks the address, which lies in the mapping, and returns an error for a missing page. Nothing in
-        // this process refers to the memory.
+        // SAFETY: the kernel checks the address, which lies in the mapping, and returns an error
+        // for a missing page. Nothing in this process refers to the memory.
         let result = unsafe {
             libc::syscall(
                 libc::SYS_futex,

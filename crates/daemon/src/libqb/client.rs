@@ -1,8 +1,8 @@
 //! The server's end of one client's connection, after the handshake.
 //!
-//! A connection has two halves, so that the daemon can wait on them separately: [`Requests`] receives requests and sends responses, and
-//! [`Events`] queues and sends events. Both work over either transport: ring buffers in shared memory (`ring`), or datagram sockets
-//! (`datagram`).
+//! A connection has two halves, so that the daemon can wait on them separately: [`Requests`]
+//! receives requests and sends responses, and [`Events`] queues and sends events. Both work over
+//! either transport: ring buffers in shared memory (`ring`), or datagram sockets (`datagram`).
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -23,8 +23,9 @@ use crate::libqb::service::Service;
 /// Maximum number of requests read together.
 const BATCH: usize = 64;
 
-/// Maximum memory for the events that wait for a client, in bytes. corosync has no limit. Proxmox VE's file system reads nothing while
-/// it sends its database of up to 128 MiB, and up to as much again in indexes.
+/// Maximum memory for the events that wait for a client, in bytes. corosync has no limit. Proxmox
+/// VE's file system reads nothing while it sends its database of up to 128 MiB, and up to as much
+/// again in indexes.
 const BYTES_MAX: usize = 512 << 20;
 
 /// The memory that a queued event is assumed to take in addition to its length, in bytes.
@@ -84,7 +85,8 @@ impl Connection {
         kinds.map(|kind| file_name(base, kind, service))
     }
 
-    /// Splits the connection into its two halves. The client's `directory` is removed once both halves have been dropped.
+    /// Splits the connection into its two halves. The client's `directory` is removed once both
+    /// halves have been dropped.
     pub(crate) fn serve(self, stream: UnixStream, directory: TempDir) -> (Requests, Events) {
         let stream = Rc::new(Stream {
             socket: stream,
@@ -134,7 +136,8 @@ fn file_name(base: &Path, kind: &str, service: Service) -> OsString {
 /// The socket that both halves share, and the client's directory.
 #[derive(Debug)]
 struct Stream {
-    /// The socket of the handshake. With shared memory, it then carries one wake-up byte for each request and each event.
+    /// The socket of the handshake. With shared memory, it then carries one wake-up byte for each
+    /// request and each event.
     socket: UnixStream,
     /// The directory with the client's files, which is removed when this is dropped.
     _directory: TempDir,
@@ -157,7 +160,8 @@ enum Incoming {
 /// The half of a connection that receives the client's requests and sends the responses.
 #[derive(Debug)]
 pub struct Requests {
-    /// The socket on which the client announces requests, and whose end means that the client has disconnected.
+    /// The socket on which the client announces requests, and whose end means that the client has
+    /// disconnected.
     stream: Rc<Stream>,
     /// Carries the requests and the responses.
     transport: Incoming,
@@ -171,12 +175,14 @@ impl Requests {
     pub async fn recv(&mut self, requests: &mut Vec<Bytes>) -> io::Result<()> {
         match &mut self.transport {
             Incoming::Ring { requests: ring, .. } => {
-                // The client sends one byte on the socket for each request that it has put into the ring buffer.
+                // The client sends one byte on the socket for each request that it has put into the
+                // ring buffer.
                 let announced = read(&self.stream.socket).await?;
                 ring.take(announced, requests)
             }
             Incoming::Socket(socket) => {
-                // A datagram socket doesn't report that the client is gone, so the handshake's socket is watched too.
+                // A datagram socket doesn't report that the client is gone, so the handshake's
+                // socket is watched too.
                 tokio::select! {
                     received = socket.recv(requests) => received,
                     closed = read(&self.stream.socket) => closed.map(drop),
@@ -202,7 +208,8 @@ impl Requests {
     }
 }
 
-/// Reads bytes from the socket and returns their number. The end of the stream is an error: the client has disconnected.
+/// Reads bytes from the socket and returns their number. The end of the stream is an error: the
+/// client has disconnected.
 async fn read(socket: &UnixStream) -> io::Result<usize> {
     loop {
         socket.readable().await?;
@@ -222,14 +229,16 @@ enum Outgoing {
     Ring {
         /// The writing end of the ring buffer.
         events: Writer,
-        /// The number of events in the ring buffer for which the client has not been sent a wake-up byte yet.
+        /// The number of events in the ring buffer for which the client has not been sent a wake-up
+        /// byte yet.
         unsignalled: usize,
     },
     /// A datagram socket.
     Socket(DatagramSocket),
 }
 
-/// The half of a connection that sends events to the client, and queues those that the client has no space for yet.
+/// The half of a connection that sends events to the client, and queues those that the client has
+/// no space for yet.
 #[derive(Debug)]
 pub struct Events {
     /// The socket on which the client is sent wake-up bytes.
@@ -242,7 +251,8 @@ pub struct Events {
     bytes: usize,
 }
 
-/// A client's socket whose send buffer is too full for wake-up bytes. Returned by [`Events::blocked`].
+/// A client's socket whose send buffer is too full for wake-up bytes. Returned by
+/// [`Events::blocked`].
 #[derive(Debug)]
 pub struct BlockedSocket(Rc<Stream>);
 
@@ -280,7 +290,8 @@ impl Events {
         self.bytes > BEHIND
     }
 
-    /// Returns the socket to wait for, if its send buffer was too full to wake the client for all events.
+    /// Returns the socket to wait for, if its send buffer was too full to wake the client for all
+    /// events.
     #[must_use]
     pub fn blocked(&self) -> Option<BlockedSocket> {
         self.is_unsignalled()
@@ -294,7 +305,8 @@ impl Events {
 
     /// Sends as many queued events as the transport takes; returns true if none is left.
     ///
-    /// Clients don't signal when they have read events, so after `false` the caller has to try again later.
+    /// Clients don't signal when they have read events, so after `false` the caller has to try
+    /// again later.
     ///
     /// # Errors
     ///
@@ -336,8 +348,9 @@ impl Events {
     }
 }
 
-/// Sends the client one wake-up byte for each of `unsignalled` events, and counts `unsignalled` down. Clients expect exactly one byte for
-/// each event. Stops early if the socket's buffer is full.
+/// Sends the client one wake-up byte for each of `unsignalled` events, and counts `unsignalled`
+/// down. Clients expect exactly one byte for each event. Stops early if the socket's buffer is
+/// full.
 fn wake(socket: &UnixStream, unsignalled: &mut usize) -> io::Result<()> {
     while *unsignalled > 0 {
         let bytes = [0; 1024];

@@ -1,12 +1,13 @@
-//! The transport without shared memory: one datagram for each message, between sockets with abstract names.
+//! The transport without shared memory: one datagram for each message, between sockets with
+//! abstract names.
 //!
 //! | socket | bound by the server | its peer, bound by the client |
 //! |---|---|---|
 //! | requests and responses | `PREFIX-request` | `PREFIX-response` |
 //! | events | `PREFIX-event-tx` | `PREFIX-event` |
 //!
-//! A control file of 24 bytes has the number of queued messages and flow control, i32 each, for requests, responses and events. Only
-//! its flow control matters to clients, and stays 0.
+//! A control file of 24 bytes has the number of queued messages and flow control, i32 each, for
+//! requests, responses and events. Only its flow control matters to clients, and stays 0.
 
 use std::ffi::OsString;
 use std::io;
@@ -35,7 +36,8 @@ pub(crate) struct SocketPair {
 }
 
 impl SocketPair {
-    /// Creates the control file for `owner`, and binds both sockets under names that begin with `prefix`.
+    /// Creates the control file for `owner`, and binds both sockets under names that begin with
+    /// `prefix`.
     pub(crate) fn create(control: &OsString, prefix: &OsString, owner: Owner) -> io::Result<Self> {
         create(Path::new(control), CONTROL_LEN, owner)?;
         Ok(Self {
@@ -50,7 +52,8 @@ impl SocketPair {
 pub(crate) struct DatagramSocket {
     /// The server's socket.
     socket: UnixDatagram,
-    /// A second handle of the socket, and the client's address, until the socket is connected to the client.
+    /// A second handle of the socket, and the client's address, until the socket is connected to
+    /// the client.
     unconnected: Option<(StdDatagram, SocketAddr)>,
 }
 
@@ -77,9 +80,11 @@ impl DatagramSocket {
         Ok(())
     }
 
-    /// Sends a message; returns false if the buffer is full, or the client hasn't bound its socket yet.
+    /// Sends a message; returns false if the buffer is full, or the client hasn't bound its socket
+    /// yet.
     pub(crate) fn send(&mut self, message: &Message) -> io::Result<bool> {
-        // The client binds its socket only after the handshake, so the server connects when it first sends.
+        // The client binds its socket only after the handshake, so the server connects when it
+        // first sends.
         if let Some((socket, address)) = &self.unconnected {
             match socket.connect_addr(address) {
                 Ok(()) => self.unconnected = None,

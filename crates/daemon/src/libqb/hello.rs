@@ -1,6 +1,8 @@
-//! Encodes and decodes the two messages of libqb's handshake, which `listener` exchanges with each new client.
+//! Encodes and decodes the two messages of libqb's handshake, which `listener` exchanges with each
+//! new client.
 //!
-//! The client sends a hello of 24 bytes. The server's reply of 12328 bytes either refuses the client, or names the transport and its files.
+//! The client sends a hello of 24 bytes. The server's reply of 12328 bytes either refuses the
+//! client, or names the transport and its files.
 
 use std::ffi::OsString;
 
@@ -38,7 +40,8 @@ pub enum Refusal {
     Exhausted = libc::EMFILE as isize,
 }
 
-/// Checks a client's hello. The buffer size that the client asks for is ignored, since all connections get the same size.
+/// Checks a client's hello. The buffer size that the client asks for is ignored, since all
+/// connections get the same size.
 pub(crate) fn check(hello: &[u8; HELLO_LEN]) -> Result<(), Malformed> {
     let id = Reader::new(hello).i32()?;
     if id != HANDSHAKE {

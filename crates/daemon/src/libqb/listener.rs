@@ -1,7 +1,7 @@
 //! Accepts new clients of a service.
 //!
-//! The daemon binds one [`Listener`] for each service. Each client that connects becomes a [`Handshake`], which the daemon accepts or
-//! refuses according to the client's user and group.
+//! The daemon binds one [`Listener`] for each service. Each client that connects becomes a
+//! [`Handshake`], which the daemon accepts or refuses according to the client's user and group.
 
 use std::os::unix::net::UnixListener as StdListener;
 use std::path::Path;
@@ -132,7 +132,8 @@ impl Handshake {
             .tempdir_in(DIRECTORY)?;
         let base = directory.path().join("qb");
         let connection = Connection::create(transport, &base, self.service, self.owner)?;
-        // The client gets its directory only now, so that it can't tamper with the files while they are created.
+        // The client gets its directory only now, so that it can't tamper with the files while they
+        // are created.
         std::os::unix::fs::chown(directory.path(), Some(self.owner.uid), Some(self.owner.gid))?;
         let names = connection.names(&base, self.service);
         self.reply(&hello::accept(transport, &names))?;
@@ -145,7 +146,8 @@ impl Handshake {
         let _ = self.reply(&hello::refuse(reason));
     }
 
-    /// Sends the reply in one piece, since clients don't wait for the rest. The buffer of a new socket is large enough for that.
+    /// Sends the reply in one piece, since clients don't wait for the rest. The buffer of a new
+    /// socket is large enough for that.
     fn reply(&self, reply: &[u8]) -> io::Result<()> {
         let sent = self.stream.try_write(reply)?;
         if sent < reply.len() {
@@ -164,7 +166,8 @@ pub fn remove_stale_files() {
         let name = entry.file_name();
         let pid = name.to_str().and_then(|name| name.strip_prefix(PREFIX));
         let pid = pid.and_then(|rest| rest.split('-').next()?.parse::<u32>().ok());
-        // The daemon calls this before it has clients, so files with its own process id are from an earlier process.
+        // The daemon calls this before it has clients, so files with its own process id are from an
+        // earlier process.
         let is_stale =
             |pid: u32| pid == process::id() || !Path::new(&format!("/proc/{pid}")).exists();
         if pid.is_some_and(is_stale) {

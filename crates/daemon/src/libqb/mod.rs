@@ -1,10 +1,12 @@
 //! The server side of corosync's local IPC (libqb), by which programs talk to the daemon.
 //!
-//! A client connects to the socket of a [`Service`] and receives the names of three rings in shared memory: for requests, responses
-//! and events. After that, the socket only wakes the other side: one byte for each request and each event.
+//! A client connects to the socket of a [`Service`] and receives the names of three rings in shared
+//! memory: for requests, responses and events. After that, the socket only wakes the other side:
+//! one byte for each request and each event.
 //!
-//! Clients may write anything to the shared memory at any time. The server keeps its own positions, checks every length, and never
-//! accesses the memory directly: the kernel reads and writes it, and returns an error if a file was truncated.
+//! Clients may write anything to the shared memory at any time. The server keeps its own positions,
+//! checks every length, and never accesses the memory directly: the kernel reads and writes it, and
+//! returns an error if a file was truncated.
 //!
 //! | file | contents |
 //! |---|---|

@@ -1,12 +1,15 @@
-//! A ring buffer of messages in shared memory, in libqb's format. One process writes it and another reads it. It has nothing to do with the
-//! ring of cluster nodes. `client` uses three of them for each connection.
+//! A ring buffer of messages in shared memory, in libqb's format. One process writes it and another
+//! reads it. It has nothing to do with the ring of cluster nodes. `client` uses three of them for
+//! each connection.
 //!
 //! Each buffer consists of two files. In the layouts, `@N` is an offset in bytes.
 //!
-//! `NAME-header`, 8252 bytes: u32 write position, u32 read position, u32 size, all in words of 4 bytes; paths of both files @12 and @4108,
-//! 4096 bytes each; i32 number of users @8204; a semaphore @8208 that counts messages; i32 flow control @8240.
+//! `NAME-header`, 8252 bytes: u32 write position, u32 read position, u32 size, all in words of 4
+//! bytes; paths of both files @12 and @4108, 4096 bytes each; i32 number of users @8204; a
+//! semaphore @8208 that counts messages; i32 flow control @8240.
 //!
-//! `NAME-data`: messages, each as u32 length, u32 magic, data, padded to whole words. They wrap at the end.
+//! `NAME-data`: messages, each as u32 length, u32 magic, data, padded to whole words. They wrap at
+//! the end.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -19,7 +22,8 @@ use nix::fcntl::posix_fallocate;
 use crate::libqb::atomic::{MappedHeader, NEW_SEMAPHORE};
 use crate::libqb::{MESSAGE_MAX, Message};
 
-/// The length of the header file in bytes. The constants that end in `_AT` are offsets in that file.
+/// The length of the header file in bytes. The constants that end in `_AT` are offsets in that
+/// file.
 const HEADER_LEN: usize = 8252;
 const WRITE_AT: usize = 0;
 const READ_AT: usize = 4;
@@ -37,11 +41,13 @@ const CHUNK_HEADER: usize = 8;
 /// The magic number of a complete message.
 const CHUNK_MAGIC: u32 = 0xA1A1_A1A1;
 
-/// The assumed length of a request, in bytes. One read fetches this much for each announced request.
+/// The assumed length of a request, in bytes. One read fetches this much for each announced
+/// request.
 const READ_EACH: usize = 512;
 /// The most bytes that one such read fetches.
 const READ_MAX: usize = 16 << 10;
-/// Messages of up to this many bytes are collected in a buffer and written together. Longer messages are written without that copy.
+/// Messages of up to this many bytes are collected in a buffer and written together. Longer
+/// messages are written without that copy.
 const COPY_MAX: usize = 4 << 10;
 
 /// Size of the data file: the longest message and its header, rounded up to whole pages.
@@ -67,8 +73,8 @@ struct Files {
     data: File,
 }
 
-/// Creates a file of `len` zeros that the client owns. All pages are allocated now, because the client would be killed by SIGBUS if it
-/// touched a page that can't be allocated.
+/// Creates a file of `len` zeros that the client owns. All pages are allocated now, because the
+/// client would be killed by SIGBUS if it touched a page that can't be allocated.
 pub(crate) fn create(path: &Path, len: usize, owner: Owner) -> io::Result<File> {
     let mut options = OpenOptions::new();
     let file = options
@@ -109,7 +115,8 @@ impl Files {
         Ok(Self { header, data })
     }
 
-    /// Returns the client's read position, or `None` if the position changes too quickly to be read.
+    /// Returns the client's read position, or `None` if the position changes too quickly to be
+    /// read.
     fn read_position(&self) -> io::Result<Option<usize>> {
         let position = self.header.load(READ_AT)?.map(|it| it as usize);
         if position >= Some(WORDS) {
@@ -239,7 +246,8 @@ impl Writer {
             count += 1;
         }
         self.write_small(end)?;
-        // The position moves only after the data is written, so the client never sees half a message.
+        // The position moves only after the data is written, so the client never sees half a
+        // message.
         if count > 0 {
             self.files.header.advance(WRITE_AT, self.next, end)?;
             self.next = end;
@@ -248,20 +256,23 @@ impl Writer {
         Ok(count)
     }
 
-    /// Returns true if a message fits after `end`. The ring is never completely full: equal positions mean that it is empty.
+    /// Returns true if a message fits after `end`. The ring is never completely full: equal
+    /// positions mean that it is empty.
     fn has_capacity(&mut self, end: usize, len: usize) -> io::Result<bool> {
         let fits = |read: usize| {
             let used = (end + WORDS - read) % WORDS;
             (WORDS - 1 - used) * WORD >= len + CHUNK_HEADER + WORD
         };
-        // Fetching the client's position takes system calls, so the old one is used for as long as it leaves enough space.
+        // Fetching the client's position takes system calls, so the old one is used for as long as
+        // it leaves enough space.
         if !fits(self.read) {
             self.read = self.files.read_position()?.unwrap_or(self.read);
         }
         Ok(fits(self.read))
     }
 
-    /// Writes a message at `end`, or buffers a small one for [`Writer::write_small`]; returns the position after it.
+    /// Writes a message at `end`, or buffers a small one for [`Writer::write_small`]; returns the
+    /// position after it.
     fn write(&mut self, end: usize, message: &Message) -> io::Result<usize> {
         let len = message.len();
         let after = (end + word_count(len)) % WORDS;

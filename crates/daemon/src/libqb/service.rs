@@ -1,6 +1,7 @@
 //! The five services that corosync offers to local clients, and the names of their sockets.
 //!
-//! Each service has its own Unix socket in the abstract namespace, and its own client library, such as libcpg or libcmap.
+//! Each service has its own Unix socket in the abstract namespace, and its own client library, such
+//! as libcpg or libcmap.
 
 use std::io;
 use std::os::linux::net::SocketAddrExt;
@@ -59,7 +60,8 @@ impl Service {
     }
 }
 
-/// Returns the socket address for a name in the abstract namespace, padded with zeros as libqb pads it.
+/// Returns the socket address for a name in the abstract namespace, padded with zeros as libqb pads
+/// it.
 pub(crate) fn abstract_address(name: &[u8]) -> io::Result<SocketAddr> {
     let mut padded = [0; NAME_LEN];
     let place = padded.get_mut(..name.len());

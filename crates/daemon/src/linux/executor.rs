@@ -1,7 +1,7 @@
 //! [`LinuxExecutor`], the [`Executor`] through which a node's driver runs resources on this host.
 //!
-//! It passes each action on: floating addresses go to `address`, and all other resources to their agents in `agent`. It also passes the
-//! watchdog's lease to the [`Watchdog`].
+//! It passes each action on: floating addresses go to `address`, and all other resources to their
+//! agents in `agent`. It also passes the watchdog's lease to the [`Watchdog`].
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -26,7 +26,8 @@ use crate::linux::agent::{self, FenceAgents, Paths, Reloads};
 /// Who carries out the actions of `IPaddr2` resources (floating addresses).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Addresses {
-    /// ringwright itself, through netlink. If the node grants leases, the kernel ends them with the given precision.
+    /// ringwright itself, through netlink. If the node grants leases, the kernel ends them with the
+    /// given precision.
     BuiltIn(Expiry),
     /// The script `IPaddr2`, as with Pacemaker: no leases.
     Script,
@@ -96,14 +97,16 @@ impl LinuxExecutor {
         }
     }
 
-    /// Sets the IP addresses of all nodes. If a node on the same network disappears without leaving, its leases can then be revoked.
+    /// Sets the IP addresses of all nodes. If a node on the same network disappears without
+    /// leaving, its leases can then be revoked.
     #[must_use]
     pub fn with_hosts(self, hosts: BTreeMap<NodeId, IpAddr>) -> Self {
         self.nodes().hosts = hosts;
         self
     }
 
-    /// Passes the node's watchdog leases on to `watchdog`. The caller remains responsible for calling [`Watchdog::feed`].
+    /// Passes the node's watchdog leases on to `watchdog`. The caller remains responsible for
+    /// calling [`Watchdog::feed`].
     #[must_use]
     pub fn with_watchdog(mut self, watchdog: Option<Arc<Watchdog>>) -> Self {
         self.watchdog = watchdog;
@@ -142,7 +145,8 @@ impl LinuxExecutor {
         MetaData::parse(&outcome.output).map_err(DescribeError::Xml)
     }
 
-    /// Returns true if ringwright carries out this agent's actions itself, in place of the agent's script.
+    /// Returns true if ringwright carries out this agent's actions itself, in place of the agent's
+    /// script.
     fn is_built_in(&self, agent: &Agent) -> bool {
         agent.is_address() && self.addresses != Addresses::Script
     }
@@ -151,7 +155,8 @@ impl LinuxExecutor {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the node whose own address equals the floating address of this action, if there is such a node.
+    /// Returns the node whose own address equals the floating address of this action, if there is
+    /// such a node.
     fn owner(&self, action: &Action) -> Option<NodeId> {
         let ip: IpAddr = action.parameters.get("ip")?.parse().ok()?;
         let known = self.nodes();

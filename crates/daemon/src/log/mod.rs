@@ -1,6 +1,7 @@
 //! The daemon's log: standard error or systemd's journal, syslog, and the file set in `logging`.
 //!
-//! Each output has its own queue and thread. So a blocked output stops neither the thread that logs nor the other outputs.
+//! Each output has its own queue and thread. So a blocked output stops neither the thread that logs
+//! nor the other outputs.
 
 mod outputs;
 mod queue;
@@ -29,7 +30,8 @@ use super::{blocking, status};
 /// Time for which the end of the daemon waits for a blocked output.
 const EXIT_WAIT: Duration = Duration::from_secs(2);
 
-/// Time for which a panic waits for its message to be written, in case the process aborts. It is short, as the ring may go on.
+/// Time for which a panic waits for its message to be written, in case the process aborts. It is
+/// short, as the ring may go on.
 const PANIC_WAIT: Duration = Duration::from_millis(50);
 
 /// The queues of all outputs, once the log has started. The first is the queue of standard error.
@@ -75,7 +77,8 @@ impl Levels {
     }
 }
 
-/// Starts logging as configured in `logging`. If standard error goes to systemd's journal, so do messages for syslog.
+/// Starts logging as configured in `logging`. If standard error goes to systemd's journal, so do
+/// messages for syslog.
 pub(super) fn start(logging: &Logging) -> Result<Levels, Failure> {
     let stderr = start_queue("stderr", Stderr(logging.timestamp))?;
     let (mut queues, mut layers) = (vec![stderr.clone()], Vec::new());
@@ -130,8 +133,8 @@ fn start_queue(name: &str, output: impl Output) -> Result<Queue, Failure> {
     })
 }
 
-/// Sends the messages of panics to the log, and to standard error if the log doesn't go there. Rust's own hook would wait for
-/// standard error.
+/// Sends the messages of panics to the log, and to standard error if the log doesn't go there.
+/// Rust's own hook would wait for standard error.
 fn log_panics(also_print: bool) {
     std::panic::set_hook(Box::new(move |panic| {
         let (thread, backtrace) = (std::thread::current(), Backtrace::capture());
@@ -152,7 +155,8 @@ fn queues() -> &'static [Queue] {
     QUEUES.get().map_or(&[], Vec::as_slice)
 }
 
-/// Prints a message on standard error, wherever the log goes. Once the log has started, this doesn't wait.
+/// Prints a message on standard error, wherever the log goes. Once the log has started, this
+/// doesn't wait.
 pub(super) fn print(message: &str) {
     match queues().first() {
         Some(stderr) => stderr.push(None, format!("{message}\n")),
@@ -181,7 +185,8 @@ fn flush(limit: Duration) {
     }
 }
 
-/// Waits a limited time for the last lines to be written when it is dropped, which a panic also does.
+/// Waits a limited time for the last lines to be written when it is dropped, which a panic also
+/// does.
 pub(super) struct FlushAtExit;
 
 impl Drop for FlushAtExit {
@@ -205,7 +210,8 @@ fn open_path(path: &str) -> Result<File, Failure> {
     })
 }
 
-/// Returns a filter with `level` for ringwright's own crates. Other libraries only log warnings and errors.
+/// Returns a filter with `level` for ringwright's own crates. Other libraries only log warnings and
+/// errors.
 fn filter(level: LevelFilter) -> Targets {
     // The prefix of all ringwright crates.
     Targets::new()

@@ -1,5 +1,5 @@
-//! The destinations of the log: standard error, a file, syslog and systemd's journal. Each implements [`Output`], and is written by its own
-//! thread, so it may block.
+//! The destinations of the log: standard error, a file, syslog and systemd's journal. Each
+//! implements [`Output`], and is written by its own thread, so it may block.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -23,7 +23,8 @@ const DAEMON: u8 = 3 << 3;
 /// Longer messages are cut, so that they fit into a datagram.
 const MESSAGE_MAX: usize = 1 << 16;
 
-/// Returns a line's text, prefixed with its local time. This is done on the writing thread, because looking up the time zone reads files.
+/// Returns a line's text, prefixed with its local time. This is done on the writing thread, because
+/// looking up the time zone reads files.
 fn with_timestamp(line: &Line, timestamp: Timestamp) -> String {
     let format = match timestamp {
         Timestamp::On if line.level.is_some() => "%b %d %H:%M:%S",
@@ -79,7 +80,8 @@ impl Output for LogFile {
     }
 }
 
-/// The host's syslog (RFC 3164, facility `daemon`). The socket isn't connected, since syslog may be restarted.
+/// The host's syslog (RFC 3164, facility `daemon`). The socket isn't connected, since syslog may be
+/// restarted.
 pub(super) struct Syslog(UnixDatagram);
 
 impl Syslog {
@@ -107,8 +109,9 @@ fn syslog_message(line: &Line) -> String {
     format!("<{priority}>ringwrightd[{pid}]: {}", message(line))
 }
 
-/// systemd's journal, through its native protocol: <https://systemd.io/JOURNAL_NATIVE_PROTOCOL/>. We don't use `tracing-journald`, because
-/// it sends on the thread that logs, which could block the ring.
+/// systemd's journal, through its native protocol: <https://systemd.io/JOURNAL_NATIVE_PROTOCOL/>.
+/// We don't use `tracing-journald`, because it sends on the thread that logs, which could block the
+/// ring.
 pub(super) struct Journald(UnixDatagram);
 
 impl Journald {

@@ -1,6 +1,8 @@
-//! A bounded queue that hands log lines to a writing thread, so that logging never waits for a disk or a slow reader.
+//! A bounded queue that hands log lines to a writing thread, so that logging never waits for a disk
+//! or a slow reader.
 //!
-//! If the queue is full, lines are dropped and counted, and a warning takes their place once the output works again.
+//! If the queue is full, lines are dropped and counted, and a warning takes their place once the
+//! output works again.
 
 use std::io;
 use std::sync::atomic::Ordering::SeqCst;
@@ -44,7 +46,8 @@ pub(super) trait Output: Send + 'static {
     }
 }
 
-/// The counters that callers and the writing thread share. They are atomic, so logging takes no lock that the writer could hold.
+/// The counters that callers and the writing thread share. They are atomic, so logging takes no
+/// lock that the writer could hold.
 #[derive(Debug, Default)]
 struct Counters {
     /// The size of the lines that are queued or being written.
@@ -62,7 +65,8 @@ struct Counters {
 /// The queue of one output. Clones refer to the same queue.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
-    /// Carries each line with the number of lines that were refused just before it. `Counters::bytes` bounds the channel.
+    /// Carries each line with the number of lines that were refused just before it.
+    /// `Counters::bytes` bounds the channel.
     lines: Sender<(u64, Line)>,
     /// Shared with the writing thread.
     counters: Arc<Counters>,
@@ -123,13 +127,15 @@ fn write_all(queued: &Receiver<(u64, Line)>, counters: &Counters, mut output: im
             unreported += 1;
             counters.dropped.fetch_add(1, SeqCst);
         }
-        // This is the last queued line. Report lost lines now, because the next line may not come for hours.
+        // This is the last queued line. Report lost lines now, because the next line may not come
+        // for hours.
         if counters.bytes.load(SeqCst) == line.size() {
             unreported += counters.refused.swap(0, SeqCst);
             report(&mut output, &mut unreported, SystemTime::now());
         }
         if counters.bytes.fetch_sub(line.size(), SeqCst) == line.size() {
-            // Take the lock, so that the notification can't fall between a waiter's check of `bytes` and its wait.
+            // Take the lock, so that the notification can't fall between a waiter's check of
+            // `bytes` and its wait.
             let _waiting = counters.waiting.lock();
             counters.emptied.notify_all();
         }
@@ -211,7 +217,8 @@ mod tests {
         format!(" WARN {lost} log lines were dropped here: this output was blocked or failing\n")
     }
 
-    /// Returns a blocked queue that holds three long lines and has refused seven, and the reader of its output.
+    /// Returns a blocked queue that holds three long lines and has refused seven, and the reader of
+    /// its output.
     fn overflowed() -> (Queue, Receiver<String>) {
         let (output, written) = sync_channel(0);
         let queue = Queue::start("log", output).unwrap();

@@ -1,5 +1,5 @@
-//! Limits the number of log lines from each call site, so that a fault which repeats itself can't flood the log. Suppressed lines are
-//! counted, and reported every ten minutes.
+//! Limits the number of log lines from each call site, so that a fault which repeats itself can't
+//! flood the log. Suppressed lines are counted, and reported every ten minutes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,7 +11,8 @@ use tracing::{Event, Subscriber, warn};
 use tracing_subscriber::Layer;
 use tracing_subscriber::layer::Context;
 
-/// Maximum number of lines per call site and [`PERIOD`]. It is this high because a thousand resources may start at once.
+/// Maximum number of lines per call site and [`PERIOD`]. It is this high because a thousand
+/// resources may start at once.
 const LINES_MAX: u32 = 1000;
 const PERIOD: Duration = Duration::from_mins(10);
 

@@ -10,7 +10,8 @@ use serde_json::Value;
 
 use crate::support::{self, CommandOutput};
 
-/// Runs `ringwright check` in the directory of configurations, which keeps the paths in its output short.
+/// Runs `ringwright check` in the directory of configurations, which keeps the paths in its output
+/// short.
 fn check(args: &[&str]) -> CommandOutput {
     check_in(&configurations(), args, b"")
 }

@@ -1,6 +1,7 @@
 //! Compares `cib load` and `cib show --crm` with crmsh.
 //!
-//! The expected results were recorded with crmsh 4.4.1: it loaded `cluster.crm`, which gave `cluster.xml`, and showed that as `shown.txt`.
+//! The expected results were recorded with crmsh 4.4.1: it loaded `cluster.crm`, which gave
+//! `cluster.xml`, and showed that as `shown.txt`.
 
 use std::path::Path;
 use std::process::Command;
@@ -81,7 +82,8 @@ fn show_matches_crmsh() {
     assert_eq!(changes(&theirs, &statements(&shown)), "");
 }
 
-/// Each statement that changes existing elements has the same result as the definition that it is paired with.
+/// Each statement that changes existing elements has the same result as the definition that it is
+/// paired with.
 #[test]
 fn statements_change_what_exists() {
     const START: &str = "primitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\ngroup g a\n";

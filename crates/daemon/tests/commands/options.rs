@@ -1,5 +1,5 @@
-//! Checks that no setting is silently ignored: each of Pacemaker's settings is either read by the daemon's code, or refused, or reported as
-//! having no effect.
+//! Checks that no setting is silently ignored: each of Pacemaker's settings is either read by the
+//! daemon's code, or refused, or reported as having no effect.
 
 use std::fs;
 use std::path::Path;

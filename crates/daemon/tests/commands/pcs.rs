@@ -1,4 +1,5 @@
-//! Compatibility with pcs: `pcs -f FILE` and `ringwright … -f FILE` make the same changes for the same arguments.
+//! Compatibility with pcs: `pcs -f FILE` and `ringwright … -f FILE` make the same changes for the
+//! same arguments.
 //!
 //! The results of pcs 0.11.5 are recorded, as running it takes minutes.
 
@@ -23,11 +24,12 @@ const EMPTY: &str = "<cib crm_feature_set=\"3.16.1\" validate-with=\"pacemaker-3
 </cib>
 ";
 
-/// Files of commands, each followed by the diff of the configuration that pcs makes, or by `refused`.
-/// The commands of a file run one after another on the same configuration.
+/// Files of commands, each followed by the diff of the configuration that pcs makes, or by
+/// `refused`. The commands of a file run one after another on the same configuration.
 const RECORDED: &str = "tests/commands/pcs/lines";
 
-/// Marks a command that pcs accepts and ringwright refuses, as it would have no effect or an unintended one.
+/// Marks a command that pcs accepts and ringwright refuses, as it would have no effect or an
+/// unintended one.
 const STRICTER: &str = "! ";
 
 /// A command and the change that it makes.
@@ -80,7 +82,8 @@ fn play_all(program: &str, files: &[(PathBuf, Vec<Line>)]) -> Vec<Vec<Line>> {
     })
 }
 
-/// Runs the commands with `program`, one after another on the same file. Returns them with the changes made.
+/// Runs the commands with `program`, one after another on the same file. Returns them with the
+/// changes made.
 fn play(program: &str, lines: &[Line]) -> Vec<Line> {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("cib.xml");
@@ -318,8 +321,8 @@ fn change(commands: &[&str]) -> String {
     last.made
 }
 
-/// This case is not among the recordings, because pcs needs a running systemd for it. With a shorter stop timeout, a healthy node would be
-/// fenced.
+/// This case is not among the recordings, because pcs needs a running systemd for it. With a
+/// shorter stop timeout, a healthy node would be fenced.
 #[test]
 fn units_get_the_timeouts_of_pcs() {
     assert_eq!(
@@ -330,7 +333,8 @@ fn units_get_the_timeouts_of_pcs() {
     );
 }
 
-/// In each pair, the left line is spelt as for pcs 0.12.3 or by Ansible's role, and must have the same effect as the right line.
+/// In each pair, the left line is spelt as for pcs 0.12.3 or by Ansible's role, and must have the
+/// same effect as the right line.
 #[test]
 fn newer_spellings_mean_the_same() {
     let resources = [

@@ -1,4 +1,5 @@
-//! Tests `ringwright quorum replay` with a short recorded history, and with altered and malformed copies of it.
+//! Tests `ringwright quorum replay` with a short recorded history, and with altered and malformed
+//! copies of it.
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -1,4 +1,5 @@
-//! Every spelling of a value means the same to the command that sets it, to the scheduler, and to the explanations.
+//! Every spelling of a value means the same to the command that sets it, to the scheduler, and to
+//! the explanations.
 
 use ringwright_scheduler::cib::{Cib, Clone, HistoryEntry, Primitive};
 
@@ -38,7 +39,8 @@ fn effect(line: &str) -> String {
     run("place --node-lost n1 cib.xml") + &run("place --why ip --node n3 cib.xml")
 }
 
-/// Checks that all spellings within each list have the same effect, and that the two lists have different effects.
+/// Checks that all spellings within each list have the same effect, and that the two lists have
+/// different effects.
 fn compare(line: &str, lists: [&[&str]; 2]) {
     let [one, other] = lists.map(|spellings| {
         let first = effect(&format!("{line}={}", spellings[0]));

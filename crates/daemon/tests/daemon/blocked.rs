@@ -1,4 +1,5 @@
-//! A daemon goes on answering while one of its files blocks. A named pipe stands for a disk that hangs.
+//! A daemon goes on answering while one of its files blocks. A named pipe stands for a disk that
+//! hangs.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -14,7 +15,8 @@ fn make_pipe(path: &Path) {
     assert!(Command::new("mkfifo").arg(path).status().unwrap().success());
 }
 
-/// Starts a node whose log file is a pipe, and makes it log until it drops lines. Returns the pipe's unread end, too.
+/// Starts a node whose log file is a pipe, and makes it log until it drops lines. Returns the
+/// pipe's unread end, too.
 fn start_with_blocked_log(host: &Loopback) -> (Daemon, File) {
     make_pipe(&host.path("log"));
     // Opening a pipe for both directions doesn't wait for the other end.

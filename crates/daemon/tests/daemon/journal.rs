@@ -1,4 +1,5 @@
-//! `ringwright node --journal` and `ringwright replay`: one daemon on a loopback address, without root.
+//! `ringwright node --journal` and `ringwright replay`: one daemon on a loopback address, without
+//! root.
 
 use std::fs;
 use std::path::Path;
@@ -74,7 +75,8 @@ fn replay_shows_the_recorded_events() {
     let (_, all) = replay(&[&journal], &["-vv"]);
     assert!(all.contains("a deadline") && all.lines().count() > output.lines().count());
 
-    // A second run appends to the journal. Replay shows both runs, and the new part can also be replayed alone.
+    // A second run appends to the journal. Replay shows both runs, and the new part can also be
+    // replayed alone.
     run_once(&host, &journal);
     let (status, both) = replay(&[&journal], &[]);
     assert_eq!(status, Some(0), "{both}");

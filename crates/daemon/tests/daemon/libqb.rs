@@ -71,7 +71,8 @@ impl Ring {
         self.header.write_all_at(&self.at.to_le_bytes(), 0).unwrap();
     }
 
-    /// Reads the next message once the semaphore announces it. Doesn't decrement the semaphore, which only this client reads.
+    /// Reads the next message once the semaphore announces it. Doesn't decrement the semaphore,
+    /// which only this client reads.
     async fn read(&mut self, number: u32) -> Vec<u8> {
         while self.field(8208) < number {
             yield_now().await;

@@ -1,4 +1,5 @@
-//! A daemon's handling of damaged state, too many clients, floods of frames, and files that other users can write.
+//! A daemon's handling of damaged state, too many clients, floods of frames, and files that other
+//! users can write.
 
 use std::fs::{self, Permissions};
 use std::net::UdpSocket;
@@ -100,7 +101,8 @@ fn clients_are_limited() {
     let (soft, hard) = (next(), next());
     assert_eq!(soft, hard.min(65536));
 
-    // Clients that stream events can't use up all connections, so an operator's commands still work.
+    // Clients that stream events can't use up all connections, so an operator's commands still
+    // work.
     let mut events: Vec<_> = (0..80)
         .map(|_| daemon.connect(&json!("resource_events")))
         .collect();

@@ -1,4 +1,5 @@
-//! The daemon and its commands, on loopback addresses. They need all programs: run them with `--workspace`, or after `cargo build --workspace`.
+//! The daemon and its commands, on loopback addresses. They need all programs: run them with
+//! `--workspace`, or after `cargo build --workspace`.
 
 mod blocked;
 mod commands;

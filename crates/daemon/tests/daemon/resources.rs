@@ -1,5 +1,5 @@
-//! Resource management by three daemons on loopback addresses, over their control sockets, without root and without running
-//! resources.
+//! Resource management by three daemons on loopback addresses, over their control sockets, without
+//! root and without running resources.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

@@ -1,4 +1,5 @@
-//! The packaged unit under a real systemd, with resources whose units depend on the daemon in every way.
+//! The packaged unit under a real systemd, with resources whose units depend on the daemon in every
+//! way.
 
 use std::fs;
 use std::path::Path;

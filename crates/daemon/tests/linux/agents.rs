@@ -16,8 +16,8 @@ use tempfile::TempDir;
 
 use crate::support::{TIME_LIMIT, action, documented, inside};
 
-/// Agents, their parameters, and the operations to run in order. `@` stands for a temporary directory, `%` for the hostname; a
-/// number after a slash is a timeout in seconds.
+/// Agents, their parameters, and the operations to run in order. `@` stands for a temporary
+/// directory, `%` for the hostname; a number after a slash is a timeout in seconds.
 const SEQUENCES: [(&str, &str, &str); 11] = [
     (
         "ocf:heartbeat:Dummy",
@@ -196,8 +196,8 @@ impl Agents {
         let directory = self.directory.path();
         let (draft, path) = (directory.join("draft"), directory.join(path));
         fs::create_dir_all(path.parent().unwrap()).unwrap();
-        // A process started by another test briefly inherits this process's open files, and a file that is open for writing can't
-        // be executed. So another process writes it.
+        // A process started by another test briefly inherits this process's open files, and a file
+        // that is open for writing can't be executed. So another process writes it.
         fs::write(&draft, script).unwrap();
         let mode = format!("--mode={mode:o}");
         let mut copy = Command::new("install");
@@ -451,7 +451,8 @@ async fn fence_agents_read_standard_input() {
     assert_eq!(outside.code, ExitCode::NotConfigured);
 }
 
-/// A fence agent that records its requests; `says` is its output for `list`, with `+` for a newline.
+/// A fence agent that records its requests; `says` is its output for `list`, with `+` for a
+/// newline.
 const RECORDER: &str = r#"#!/bin/sh
 in=$(cat)
 get() { printf '%s\n' "$in" | sed -n "s/^$1=//p"; }

@@ -1,4 +1,5 @@
-//! Checks the frames that announce a floating address, as received by a packet socket at the other end of the cable.
+//! Checks the frames that announce a floating address, as received by a packet socket at the other
+//! end of the cable.
 
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};

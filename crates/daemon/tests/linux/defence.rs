@@ -1,4 +1,5 @@
-//! Tests that the owner keeps an address and its clients, whatever other hosts and programs do, in temporary network namespaces.
+//! Tests that the owner keeps an address and its clients, whatever other hosts and programs do, in
+//! temporary network namespaces.
 
 use std::time::Duration;
 
@@ -49,7 +50,8 @@ async fn owner(memberships: &[&[NodeId]]) -> (PeerHost, LinuxExecutor) {
     (client, executor)
 }
 
-/// Puts another host's MAC into the client's neighbour cache, as an ARP reply would that only the client sees.
+/// Puts another host's MAC into the client's neighbour cache, as an ARP reply would that only the
+/// client sees.
 fn mislead(client: &PeerHost) {
     for (address, _) in FLOATING {
         client.ip(&format!(
@@ -114,7 +116,8 @@ async fn a_conflicting_claim_is_answered() {
         return;
     }
     let (client, executor) = owner(&[]).await;
-    // The rival is a second interface beside the client's, which announces its addresses whenever its MAC changes.
+    // The rival is a second interface beside the client's, which announces its addresses whenever
+    // its MAC changes.
     let rival = PeerHost::new();
     client.ip(&format!(
         "link add rival link eth0 netns {} type macvlan",
@@ -179,7 +182,8 @@ async fn removed_addresses_are_put_back() {
     check().await;
 }
 
-/// A network that answers every ARP request doesn't count as the owner of an address, and doesn't hide a real owner either.
+/// A network that answers every ARP request doesn't count as the owner of an address, and doesn't
+/// hide a real owner either.
 #[tokio::test]
 #[ignore = "needs root, for network namespaces"]
 async fn a_mac_that_answers_for_every_address_is_no_owner() {

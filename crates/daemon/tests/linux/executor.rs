@@ -1,5 +1,5 @@
-//! Executors under adverse conditions: a process that announces an address it has lost, a node's own address, a process without
-//! free file descriptors.
+//! Executors under adverse conditions: a process that announces an address it has lost, a node's
+//! own address, a process without free file descriptors.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -160,8 +160,8 @@ async fn duplicates_of_held_addresses_are_reported() {
         assert_eq!(executor.execute(&monitor, None).await.to_string(), "ok");
         host.ip(&format!("address add {held}/{prefix} dev eth0 nodad"));
         let told = format!("ok: {held} is in use on eth0's network by 02:00:00:00:00:02");
-        // A monitor asks once. A busy kernel may not answer for a new IPv6 address yet: it joins the address's multicast group
-        // from a work queue, after `ip` has returned.
+        // A monitor asks once. A busy kernel may not answer for a new IPv6 address yet: it joins
+        // the address's multicast group from a work queue, after `ip` has returned.
         let limit = Instant::now() + TIME_LIMIT;
         let mut outcome = "ok".to_owned();
         while outcome == "ok" && Instant::now() < limit {
@@ -197,8 +197,8 @@ async fn an_address_stops_without_new_file_descriptors() {
     stop_during(limits, "low", Duration::from_mins(5)).await;
 }
 
-/// Starts an address on a lease, and stops it once a shell script has printed the line `ready`. The script gets this process's id as
-/// `$0`, and its input ends after the stop.
+/// Starts an address on a lease, and stops it once a shell script has printed the line `ready`. The
+/// script gets this process's id as `$0`, and its input ends after the stop.
 async fn stop_during(script: &str, ready: &str, length: Duration) -> Lease<Instant> {
     let _host = PeerHost::beyond_eth0();
     let executor = member().await;

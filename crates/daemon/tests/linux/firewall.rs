@@ -1,4 +1,5 @@
-//! Tests firewalls that were saved with `nft` while addresses were held, in temporary network namespaces.
+//! Tests firewalls that were saved with `nft` while addresses were held, in temporary network
+//! namespaces.
 
 use std::io::Write;
 use std::net::UdpSocket;
@@ -72,11 +73,12 @@ async fn holder() -> Option<(PeerHost, Vec<AddressLease>)> {
     Some((host, held))
 }
 
-/// Loads each kind of listing, over the present tables and in their place, and calls `check` each time.
+/// Loads each kind of listing, over the present tables and in their place, and calls `check` each
+/// time.
 async fn load_all(saved: &[String; 2], check: impl AsyncFn(&str)) {
     let [text, json] = saved;
-    // The holder may rebuild its tables at any time, so flushing and loading are one transaction. nft 1.0.6 can't load JSON over
-    // any set to which rules add elements.
+    // The holder may rebuild its tables at any time, so flushing and loading are one transaction.
+    // nft 1.0.6 can't load JSON over any set to which rules add elements.
     let flushed_json = json.replacen('[', r#"[{"flush": {"ruleset": null}}, "#, 1);
     for (how, load, listing) in [
         ("text", "-f -", text),
@@ -96,7 +98,8 @@ fn save() -> [String; 2] {
     [nft("list ruleset", ""), nft("-j list ruleset", "")]
 }
 
-/// Saves the firewall in its worst state: the leases of both addresses have expired, and have also been revoked.
+/// Saves the firewall in its worst state: the leases of both addresses have expired, and have also
+/// been revoked.
 fn save_silence() -> [String; 2] {
     let silence = "flush set inet ringwright leased; flush set inet ringwright leased6; flush set arp ringwright leased
         add element inet ringwright revoked { 0 timeout 1d }; add element arp ringwright revoked { 0 timeout 1d }";
@@ -115,7 +118,8 @@ async fn a_restored_firewall_silences_nobody() {
         return;
     };
     let (healthy, silent) = (save(), save_silence());
-    // Loading the saved copy makes the holder rebuild its tables, without the entries that the test has forged.
+    // Loading the saved copy makes the holder rebuild its tables, without the entries that the test
+    // has forged.
     nft("-f -", &healthy[0]);
     for saved in [&healthy, &silent] {
         load_all(saved, async |how| {
@@ -128,7 +132,8 @@ async fn a_restored_firewall_silences_nobody() {
         })
         .await;
     }
-    // The rules are in force again, and a copy doesn't touch addresses that another program adds later.
+    // The rules are in force again, and a copy doesn't touch addresses that another program adds
+    // later.
     save_silence();
     for lease in &held {
         lease.release().await.unwrap();
@@ -160,7 +165,8 @@ async fn a_new_process_removes_expired_addresses_and_leaves_those_without_a_leas
     held[0].release().await.unwrap();
     let unleased = AddressLease::new(held[0].spec().clone(), None, Expiry::Exact);
     unleased.acquire(Instant::now() + TIME_LIMIT).await.unwrap();
-    // The copy lists the first address as leased. An address with a lifetime and without an entry stands for an earlier process's.
+    // The copy lists the first address as leased. An address with a lifetime and without an entry
+    // stands for an earlier process's.
     let since = Instant::now();
     let lease = Lease {
         since,

@@ -16,7 +16,8 @@ const UNIMPLEMENTED: i32 = 3;
 const CONFIGURED: i32 = 6;
 const STOPPED: i32 = 7;
 
-/// Answers one request with `status`, or with 200 if it has the token `secret`. Clients may end early.
+/// Answers one request with `status`, or with 200 if it has the token `secret`. Clients may end
+/// early.
 fn answer(mut stream: &TcpStream, status: u16) {
     let lines = BufReader::new(stream).lines().map_while(Result::ok);
     let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();

@@ -1,5 +1,6 @@
-//! Compares Debian's script IPaddr2, run by our OCF executor, with our built-in address: the same parameters must give the same
-//! exit codes and addresses, except for the differences listed in `docs/operating/addresses.md`.
+//! Compares Debian's script IPaddr2, run by our OCF executor, with our built-in address: the same
+//! parameters must give the same exit codes and addresses, except for the differences listed in
+//! `docs/operating/addresses.md`.
 
 use std::process::Command;
 use std::time::Duration;
@@ -46,8 +47,8 @@ const CASES: [&str; 29] = [
     "ip=fd00::56 lvs_support=true",
 ];
 
-/// Exit codes of the script and of ours for a stop with parameters that no start accepts. We succeed, because nothing is held and
-/// a failed stop causes fencing.
+/// Exit codes of the script and of ours for a stop with parameters that no start accepts. We
+/// succeed, because nothing is held and a failed stop causes fencing.
 const STOP_REFUSED: (u8, u8) = (6, 0);
 
 /// The operations, in order.

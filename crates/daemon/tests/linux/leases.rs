@@ -19,8 +19,8 @@ const LEASE: Duration = Duration::from_secs(5);
 /// A lease that is only possible with an exact end.
 const SHORT: Duration = Duration::from_millis(1500);
 
-/// Set in the copy of this program that holds an address and renews it until it is stopped: the address, and `exact` for an exact
-/// lease.
+/// Set in the copy of this program that holds an address and renews it until it is stopped: the
+/// address, and `exact` for an exact lease.
 const HOLDER: &str = "RINGWRIGHT_HOLDER";
 
 fn spec(address: &str) -> AddressSpec {
@@ -226,7 +226,8 @@ async fn the_holder() {
     println!("lost");
 }
 
-/// Sends a signal to the process that holds an address, and checks that the kernel removes the address.
+/// Sends a signal to the process that holds an address, and checks that the kernel removes the
+/// address.
 async fn the_address_goes_after(signal: Signal, what: &str) -> Holder {
     let address = "10.0.0.56".parse().unwrap();
     let mut tables = follow().await.unwrap();
@@ -415,7 +416,8 @@ async fn duplicate_addresses_are_refused() {
         .unwrap();
 }
 
-/// Takes an address that another node held until just now: it is announced first, and probed for afterwards.
+/// Takes an address that another node held until just now: it is announced first, and probed for
+/// afterwards.
 async fn inherit(address: &str) -> Result<AddressLease, AddressError> {
     let lease = later(LEASE).map(|lease| Lease {
         inherited: true,

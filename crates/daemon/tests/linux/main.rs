@@ -1,4 +1,5 @@
-//! All tests on the real kernel and with real agents. Those that need root are ignored unless requested, as `.ci/run` does.
+//! All tests on the real kernel and with real agents. Those that need root are ignored unless
+//! requested, as `.ci/run` does.
 
 mod agents;
 mod announcements;

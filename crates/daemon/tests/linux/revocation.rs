@@ -18,7 +18,8 @@ use crate::support::{Lan, PeerHost, TIME_LIMIT, entry, inside};
 
 /// Set in the copies of this program that run on other hosts: the address that they take.
 const NEXT_HOLDER: &str = "RINGWRIGHT_NEXT_HOLDER";
-/// Set in the copy of this program that replays a recorded revocation: the serial number of the nonce that it has recorded.
+/// Set in the copy of this program that replays a recorded revocation: the serial number of the
+/// nonce that it has recorded.
 const REPLAYER: &str = "RINGWRIGHT_REPLAYER";
 const BYSTANDER: &str = "RINGWRIGHT_BYSTANDER";
 
@@ -164,7 +165,8 @@ async fn revocation_silences_older_leases_only() {
     assert!(matches!(late, Err(AddressError::TooLate)), "{late:?}");
 }
 
-/// Not a test itself: replays the revocation requests for node 1's nonce to nodes 1 and 3, which answer them without a proof.
+/// Not a test itself: replays the revocation requests for node 1's nonce to nodes 1 and 3, which
+/// answer them without a proof.
 #[tokio::test]
 async fn replayer_process() {
     let Ok(serial) = std::env::var(REPLAYER) else {
@@ -224,7 +226,8 @@ async fn a_revocation_nonce_works_once_and_at_one_host() {
     held.acquire(deadline()).await.unwrap();
     repeat("1");
 
-    // None of these nonces revokes anything: one that was replaced, one of a process before a restart, and one from a saved firewall.
+    // None of these nonces revokes anything: one that was replaced, one of a process before a
+    // restart, and one from a saved firewall.
     executor.set_revocation_nonce(Some(nonce(1, 2))).await;
     executor.set_revocation_nonce(Some(nonce(1, 3))).await;
     repeat("2");

@@ -98,8 +98,8 @@ async fn the_cluster_is_in_charge_of_its_units() {
         }
     }
 
-    // systemd must not restart a crashed unit, so that the cluster can count the crash. That includes a unit that the cluster only found
-    // running.
+    // systemd must not restart a crashed unit, so that the cluster can count the crash. That
+    // includes a unit that the cluster only found running.
     systemctl("start found");
     assert_eq!(ask("found", Monitor).await, "ok");
     for unit in ["php8.2-fpm", "found"] {

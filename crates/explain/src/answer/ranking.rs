@@ -1,4 +1,5 @@
-//! The only place that decides how sure an answer is, in which order the answers come, and whether a dangerous remedy is offered.
+//! The only place that decides how sure an answer is, in which order the answers come, and whether
+//! a dangerous remedy is offered.
 
 use std::collections::BTreeSet;
 
@@ -6,8 +7,8 @@ use super::{Answer, Confidence};
 use crate::claim::{Claim, Kind, Support};
 use crate::logs::untrusted::printable;
 
-/// The remedies that a test in `crates/testbed/tests/lab/collect.rs` carries out on real hosts. No other
-/// remedy is called certain. `HOST` stands for the names of nodes.
+/// The remedies that a test in `crates/testbed/tests/lab/collect.rs` carries out on real hosts. No
+/// other remedy is called certain. `HOST` stands for the names of nodes.
 const TESTED: [&str; 4] = [
     "Let 5405/udp pass on HOST, in its permanent rules too.",
     "Copy another node's authkey to HOST, and start corosync there.",
@@ -47,7 +48,8 @@ const WITHHELD: &str = "Change nothing yet: run the check, and look at every nod
 pub(crate) enum Coverage {
     /// There is evidence from every node.
     AllNodes,
-    /// Some node's own view is missing. Each side of a split reports the other as lost, so an inference may then blame the wrong side.
+    /// Some node's own view is missing. Each side of a split reports the other as lost, so an
+    /// inference may then blame the wrong side.
     Partial,
 }
 
@@ -107,7 +109,8 @@ pub(crate) fn rate(kind: Kind, mut claim: Claim, coverage: Coverage) -> Answer {
     }
 }
 
-/// Rates claims, and sorts them by their evidence. Claims with equal evidence keep their order, and a rival stays behind its claim.
+/// Rates claims, and sorts them by their evidence. Claims with equal evidence keep their order, and
+/// a rival stays behind its claim.
 pub(crate) fn rank(mut claims: Vec<(Kind, Claim)>, coverage: Coverage) -> Vec<Answer> {
     for (_, claim) in &mut claims {
         claim.support = coverage.qualify(claim.support);
@@ -127,7 +130,8 @@ pub(crate) fn rank(mut claims: Vec<(Kind, Claim)>, coverage: Coverage) -> Vec<An
     groups.sort_by_key(|group| match group {
         // One of a claim and its rival is probably right, even if neither is ahead.
         [_, _, ..] => (Support::Inference, false),
-        // A proven symptom comes after every cause that the evidence names, and before the causes that are only inferred.
+        // A proven symptom comes after every cause that the evidence names, and before the causes
+        // that are only inferred.
         [(Kind::Symptom, claim)] if claim.support == Support::Proof => (Support::Named, true),
         [(_, claim)] => (claim.support, false),
         [] => unreachable!("no chunk is empty"),

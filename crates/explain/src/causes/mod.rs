@@ -1,7 +1,8 @@
 //! The catalogue of all causes that `explain` knows.
 //!
-//! To add a cause, write a rule in `logs` (if logs or tools show it) or a file in `splits` (if it is simulated), and add a row to
-//! [`CATALOGUE`]. The module `report` calls [`in_logs`], [`faults`] and [`judges`].
+//! To add a cause, write a rule in `logs` (if logs or tools show it) or a file in `splits` (if it
+//! is simulated), and add a row to [`CATALOGUE`]. The module `report` calls [`in_logs`], [`faults`]
+//! and [`judges`].
 
 mod logs;
 mod scope;
@@ -38,7 +39,8 @@ enum Row {
     Several(Scope, Kind, fn(&Case) -> Vec<Claim>),
     /// A rule that describes a symptom, and only runs if no rule before it has found anything.
     LastResort(Scope, fn(&Case) -> Option<Claim>),
-    /// The errors that `ringwright check` finds in the nodes' files. They name no node, so the rules that do come first.
+    /// The errors that `ringwright check` finds in the nodes' files. They name no node, so the
+    /// rules that do come first.
     Files,
     /// A cause that is simulated, and that a capture or a journal may also show.
     Split(splits::SplitCause),
@@ -55,7 +57,8 @@ pub(crate) struct OtherClaims {
     pub(crate) of_recording: Vec<Claim>,
 }
 
-/// All causes. Claims with the same support keep this order, so a root cause must come before its consequences.
+/// All causes. Claims with the same support keep this order, so a root cause must come before its
+/// consequences.
 const CATALOGUE: &[Row] = &[
     Log(RING, Reason, settings::differing_setting),
     Log(NETWORK, Reason, addresses::wrong_address),
@@ -169,7 +172,8 @@ pub(crate) fn faults() -> Vec<&'static simulate::Fault> {
     splits().flat_map(|it| it.faults).collect()
 }
 
-/// Returns the causes that a capture or a journal can confirm or rule out, each with the function that decides it, sorted by letter.
+/// Returns the causes that a capture or a journal can confirm or rule out, each with the function
+/// that decides it, sorted by letter.
 pub(crate) fn judges() -> Vec<(&'static Cause, Judge)> {
     let mut judges: Vec<_> = splits()
         .filter_map(|it| Some((it.cause, it.judge?)))
@@ -178,17 +182,19 @@ pub(crate) fn judges() -> Vec<(&'static Cause, Judge)> {
     judges
 }
 
-/// If the nearest incident is more than this many seconds from the time that the user asked for, the report says so.
+/// If the nearest incident is more than this many seconds from the time that the user asked for,
+/// the report says so.
 const NEAR: f64 = 86_400.0;
 
 /// The maximum number of other incidents that the report lists.
 const INCIDENTS_MAX: usize = 12;
 
-/// Returns the causes that logs and the output of tools show, the most likely first, and the facts that they rest on. There is no cause if
-/// nothing is wrong.
+/// Returns the causes that logs and the output of tools show, the most likely first, and the facts
+/// that they rest on. There is no cause if nothing is wrong.
 ///
-/// `cluster` holds the corosync.conf files, if there are any. If the logs contain several incidents, this explains the one nearest to
-/// `asked`, or by default the incident that still lasts, or else the latest.
+/// `cluster` holds the corosync.conf files, if there are any. If the logs contain several
+/// incidents, this explains the one nearest to `asked`, or by default the incident that still
+/// lasts, or else the latest.
 pub(crate) fn in_logs(
     input: Input,
     cluster: &ClusterConfigs,
@@ -232,7 +238,8 @@ pub(crate) fn in_logs(
         .enumerate()
         .rev()
         .filter(|(index, it)| (*index != chosen || is_mended) && it.is_trouble());
-    // If there are too many, drop the slight incidents first. List the rest from the latest backwards.
+    // If there are too many, drop the slight incidents first. List the rest from the latest
+    // backwards.
     let mut others: Vec<_> = others.collect();
     others.sort_by_key(|(_, it)| it.is_slight());
     facts.story.older_incidents = others.len().saturating_sub(INCIDENTS_MAX);

@@ -1,4 +1,5 @@
-//! Which symptoms a cause can produce. A claim only counts for a symptom in its scope, however well it is proven.
+//! Which symptoms a cause can produce. A claim only counts for a symptom in its scope, however well
+//! it is proven.
 
 use crate::answer::{self, Answer, Coverage};
 use crate::claim::{Claim, Kind, Support};
@@ -66,7 +67,8 @@ impl Scope {
     }
 }
 
-/// Ranks the causes of the first symptom that has any. Without a symptom, all claims about the incident count.
+/// Ranks the causes of the first symptom that has any. Without a symptom, all claims about the
+/// incident count.
 pub(super) fn rank(
     case: &Case,
     symptoms: &[Symptom],

@@ -1,7 +1,8 @@
 //! Writes the archive: a gzipped tar file with a directory for each node.
 //!
-//! Each log and output begins with a line that names its node, because cloned machines and containers log under the same host
-//! name. The outputs of commands follow their prompts, as in a terminal.
+//! Each log and output begins with a line that names its node, because cloned machines and
+//! containers log under the same host name. The outputs of commands follow their prompts, as in a
+//! terminal.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -17,7 +18,8 @@ use crate::collect::script::{Kind, Script, TIMED_OUT};
 use crate::collect::secrets::{self, Secrets};
 use crate::collect::shell::Transcript;
 
-/// An archive that is being filled. It stays in memory until it is complete, so that Ctrl-C leaves no file behind.
+/// An archive that is being filled. It stays in memory until it is complete, so that Ctrl-C leaves
+/// no file behind.
 pub(crate) struct Archive {
     /// The path of its file.
     path: PathBuf,
@@ -32,7 +34,8 @@ pub(crate) struct Archive {
 }
 
 impl Archive {
-    /// Begins an archive. Fails if its file can't be created, so that the user doesn't wait in vain.
+    /// Begins an archive. Fails if its file can't be created, so that the user doesn't wait in
+    /// vain.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         new_file(path)?;
         fs::remove_file(path)?;
@@ -47,7 +50,8 @@ impl Archive {
         })
     }
 
-    /// Notes the secrets in a node's configuration. Call this for all nodes first, because any node may have logged these secrets.
+    /// Notes the secrets in a node's configuration. Call this for all nodes first, because any node
+    /// may have logged these secrets.
     pub(crate) fn learn_secrets(&mut self, transcript: &Transcript, script: &Script) {
         for output in &transcript.outputs {
             match script.commands[output.index].kind {
@@ -77,7 +81,8 @@ impl Archive {
         }
         for output in &transcript.outputs {
             let command = &script.commands[output.index];
-            // A part of a rule set or of a list of members would mislead, whereas a part of a log is useful.
+            // A part of a rule set or of a list of members would mislead, whereas a part of a log
+            // is useful.
             let whole = if TIMED_OUT.contains(&output.status) {
                 "# no answer in time\n"
             } else {
@@ -104,7 +109,8 @@ impl Archive {
                         .flat_map(|line| [line, "\n"])
                         .collect(),
                 ),
-                // If Pacemaker runs on ringwright's daemon, its CIB comes last, and is the CIB in use.
+                // If Pacemaker runs on ringwright's daemon, its CIB comes last, and is the CIB in
+                // use.
                 Kind::Cib => {
                     cib = cib::without_parameters(&output.text, &self.secrets).or(cib);
                     continue;
@@ -158,7 +164,8 @@ impl Archive {
     }
 }
 
-/// Creates a file that only its owner can read. It never replaces a file, or follows a link that somebody has left in a shared directory.
+/// Creates a file that only its owner can read. It never replaces a file, or follows a link that
+/// somebody has left in a shared directory.
 fn new_file(path: &Path) -> io::Result<File> {
     let mut options = File::options();
     #[cfg(unix)]

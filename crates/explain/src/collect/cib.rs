@@ -11,7 +11,8 @@ const LEFT_OUT: [&str; 2] = ["alerts", "acls"];
 /// Attributes with free text or command lines.
 const FREE_TEXT: [&str; 4] = ["description", "options", "run-command", "exit-reason"];
 
-/// Adds the values of the parameters that are named like secrets, or that an agent has marked as private.
+/// Adds the values of the parameters that are named like secrets, or that an agent has marked as
+/// private.
 pub(crate) fn learn_secrets(xml: &str, secrets: &mut Secrets) {
     let Ok(cib) = Document::parse(xml) else {
         return;
@@ -25,7 +26,8 @@ pub(crate) fn learn_secrets(xml: &str, secrets: &mut Secrets) {
         .descendants()
         .filter_map(|it| it.attribute("name").zip(it.attribute("value")))
     {
-        // Pacemaker counts `user` as private unless the agent has its own list. Removing every `root` would spoil the logs.
+        // Pacemaker counts `user` as private unless the agent has its own list. Removing every
+        // `root` would spoil the logs.
         if name != "user" && private.contains(&name) {
             secrets.add(value);
         }
@@ -33,7 +35,8 @@ pub(crate) fn learn_secrets(xml: &str, secrets: &mut Secrets) {
     }
 }
 
-/// Returns a CIB without its resources' parameters and without secrets; `None` if the text is no XML.
+/// Returns a CIB without its resources' parameters and without secrets; `None` if the text is no
+/// XML.
 pub(crate) fn without_parameters(xml: &str, secrets: &Secrets) -> Option<String> {
     let mut text = String::new();
     write(

@@ -1,8 +1,10 @@
-//! This crate implements `ringwright collect`, which gathers the evidence for a diagnosis from all nodes of a cluster into one archive.
+//! This crate implements `ringwright collect`, which gathers the evidence for a diagnosis from all
+//! nodes of a cluster into one archive.
 //!
-//! The module `nodes` finds the nodes in corosync.conf. `script` writes one shell script with all commands, and `shell` runs it on each
-//! node, through `ssh` except on this node. `secrets` removes keys and passwords from the output, and `archive` writes the files that the
-//! crate `ringwright-explain` reads.
+//! The module `nodes` finds the nodes in corosync.conf. `script` writes one shell script with all
+//! commands, and `shell` runs it on each node, through `ssh` except on this node. `secrets` removes
+//! keys and passwords from the output, and `archive` writes the files that the crate
+//! `ringwright-explain` reads.
 
 mod archive;
 mod cib;
@@ -23,19 +25,23 @@ use crate::collect::nodes::Target;
 use crate::collect::script::Script;
 use crate::collect::shell::Transcript;
 
-/// The maximum number of nodes that are contacted. It bounds the threads and `ssh` processes, whatever the nodes' files list.
+/// The maximum number of nodes that are contacted. It bounds the threads and `ssh` processes,
+/// whatever the nodes' files list.
 const NODES_MAX: usize = 256;
 
 /// What to collect, and how to reach the nodes.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The path of corosync.conf, which is the same on all nodes. The default is `/etc/corosync/corosync.conf`.
+    /// The path of corosync.conf, which is the same on all nodes. The default is
+    /// `/etc/corosync/corosync.conf`.
     pub config: PathBuf,
-    /// The hosts to collect from, as `ssh` knows them. If it is empty, as by default, these are all nodes of the nodelist.
+    /// The hosts to collect from, as `ssh` knows them. If it is empty, as by default, these are all
+    /// nodes of the nodelist.
     pub hosts: Vec<String>,
     /// The program that reaches another host, followed by its options. The default is `ssh`.
     pub ssh: Vec<String>,
-    /// True if the commands run under `sudo`, which must not ask for a password. The default is false.
+    /// True if the commands run under `sudo`, which must not ask for a password. The default is
+    /// false.
     pub sudo: bool,
     /// The time limit for each command, and for each attempt to connect. The default is 10 s.
     pub limit: Duration,
@@ -56,7 +62,8 @@ impl Default for Options {
     }
 }
 
-/// Returns a name for an archive with the current time in UTC, such as `ringwright-20261231-230509.tar.gz`.
+/// Returns a name for an archive with the current time in UTC, such as
+/// `ringwright-20261231-230509.tar.gz`.
 #[must_use]
 pub fn archive_name() -> String {
     format!(
@@ -65,14 +72,17 @@ pub fn archive_name() -> String {
     )
 }
 
-/// Collects from all nodes at once, and writes a new archive at `path` that only its owner can read.
+/// Collects from all nodes at once, and writes a new archive at `path` that only its owner can
+/// read.
 ///
-/// Nodes that can't be reached, and commands that exceed the time limit, are reported on standard error and in the archive.
+/// Nodes that can't be reached, and commands that exceed the time limit, are reported on standard
+/// error and in the archive.
 ///
 /// # Errors
 ///
-/// Fails with status 2 if no hosts are given and corosync.conf can't be read, if a host's name has characters that no name has, if no node
-/// is reached, or if the archive exists already or can't be written.
+/// Fails with status 2 if no hosts are given and corosync.conf can't be read, if a host's name has
+/// characters that no name has, if no node is reached, or if the archive exists already or can't be
+/// written.
 pub fn collect(options: &Options, path: &Path) -> Result<(), Failure> {
     let config = match fs::read(&options.config) {
         Ok(bytes) => ringwright_conf::parse("corosync.conf", bytes).config,

@@ -10,7 +10,8 @@ use ringwright_conf::{Config, Node};
 /// A machine to collect from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Target {
-    /// The name of the machine's directory in the archive. This is the node's name, unless the nodelist gives the node no name.
+    /// The name of the machine's directory in the archive. This is the node's name, unless the
+    /// nodelist gives the node no name.
     pub(crate) name: String,
     /// The names and addresses that `ssh` tries, in order. It is empty for this machine.
     pub(crate) destinations: Vec<String>,
@@ -19,7 +20,8 @@ pub(crate) struct Target {
 impl Target {
     /// Returns the target for another node; `None` if it has no usable name or address.
     fn remote(node: &Node) -> Option<Self> {
-        // The name comes first: it often leads through a management network, which works when the cluster's network doesn't.
+        // The name comes first: it often leads through a management network, which works when the
+        // cluster's network doesn't.
         let mut destinations: Vec<String> = Vec::new();
         for word in node.name.iter().chain(node.ring_addrs.values()) {
             if is_host_name(word) && !destinations.contains(word) {
@@ -33,15 +35,16 @@ impl Target {
     }
 }
 
-/// Returns true if a word may be a host's name or address. Only such words reach `ssh`, a shell or a path, because they come from files
-/// that other machines have sent.
+/// Returns true if a word may be a host's name or address. Only such words reach `ssh`, a shell or
+/// a path, because they come from files that other machines have sent.
 fn is_host_name(word: &str) -> bool {
     let is_allowed = |it: char| it.is_ascii_alphanumeric() || "._-:%".contains(it);
     word.starts_with(|it: char| it.is_ascii_alphanumeric() || it == ':')
         && word.chars().all(is_allowed)
 }
 
-/// Returns the `hosts` that the user has named, or else this machine and the other nodes of the nodelist.
+/// Returns the `hosts` that the user has named, or else this machine and the other nodes of the
+/// nodelist.
 pub(crate) fn targets(config: &Config, hosts: &[String]) -> Result<Vec<Target>, Failure> {
     let mut targets: Vec<Target> = Vec::new();
     for host in hosts {
@@ -106,7 +109,8 @@ pub(crate) fn addresses(config: &Config) -> Vec<&str> {
         .collect()
 }
 
-/// Returns all host names in the nodelist: each node's `name`, and each `ringX_addr` that is a name instead of an IP address.
+/// Returns all host names in the nodelist: each node's `name`, and each `ringX_addr` that is a name
+/// instead of an IP address.
 pub(crate) fn names(config: &Config) -> BTreeSet<&str> {
     let all = config
         .nodes
@@ -140,7 +144,8 @@ fn local_node<'a>(config: &'a Config, hostname: &str) -> Option<&'a Node> {
     })
 }
 
-/// Returns true if this machine has an address. The kernel then chooses it as the source for packets to it; no packet is sent.
+/// Returns true if this machine has an address. The kernel then chooses it as the source for
+/// packets to it; no packet is sent.
 fn is_local(address: IpAddr) -> bool {
     let any = if address.is_ipv4() {
         "0.0.0.0:0"

@@ -1,6 +1,8 @@
-//! The shell script that runs on each node. It needs a POSIX shell, only reads, and skips the programs that a node lacks.
+//! The shell script that runs on each node. It needs a POSIX shell, only reads, and skips the
+//! programs that a node lacks.
 //!
-//! The script prints each command's output, followed by a line with a random marker, the command's index and its exit status.
+//! The script prints each command's output, followed by a line with a random marker, the command's
+//! index and its exit status.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -9,7 +11,8 @@ use ringwright_conf::Config;
 
 use crate::collect::{Options, nodes};
 
-/// The exit statuses of `timeout`: 124 if it has stopped a command with SIGTERM, and 137 if it had to use SIGKILL.
+/// The exit statuses of `timeout`: 124 if it has stopped a command with SIGTERM, and 137 if it had
+/// to use SIGKILL.
 pub(crate) const TIMED_OUT: [i32; 2] = [124, 137];
 
 /// The exit status of a command that isn't installed, or that doesn't apply to a node.
@@ -23,7 +26,8 @@ const CLUSTER_PROGRAMS: &str = "corosync corosync-qdevice corosync-qnetd ringwri
     pacemaker-schedulerd pacemaker-execd pacemaker-attrd crmd pengine stonith-ng lrmd sbd dlm_controld pmxcfs pve-ha-crm pve-ha-lrm \
     watchdog-mux";
 
-/// The other programs that may report a cause. The rest of the journal isn't collected, because it is none of the cluster's business.
+/// The other programs that may report a cause. The rest of the journal isn't collected, because it
+/// is none of the cluster's business.
 const HOST_PROGRAMS: &str = "kernel systemd systemd-networkd NetworkManager chronyd qemu-ga";
 
 /// Where Pacemaker stores its configuration.
@@ -40,7 +44,8 @@ pub(crate) enum Kind {
     Tool,
     /// The node's corosync.conf.
     Config,
-    /// A salted digest of the node's key. It is only compared with the other nodes' digests, and never written.
+    /// A salted digest of the node's key. It is only compared with the other nodes' digests, and
+    /// never written.
     KeyDigest,
     /// The running cluster's CIB.
     Cib,
@@ -94,7 +99,8 @@ impl Script {
         commands.extend(tool_commands());
         commands.extend(log_commands(options.days));
         commands.extend(ping_command(&addresses));
-        // A hanging file system blocks `df` in a way that no signal ends, so nothing comes after it.
+        // A hanging file system blocks `df` in a way that no signal ends, so nothing comes after
+        // it.
         commands.push(command(
             Kind::Host,
             "df -P /dev/shm /var/lib/corosync /var/log",
@@ -112,8 +118,8 @@ ask() {{ if [ -z "$skip_tools" ]; then run "$@"; if [ $status = 124 ]; then skip
             seconds = options.limit.as_secs().max(1),
         );
         for (index, command) in commands.iter().enumerate() {
-            // If the daemon doesn't answer one tool, waiting for the other tools would only cost time. And it logs an error for each
-            // tool of a user other than root.
+            // If the daemon doesn't answer one tool, waiting for the other tools would only cost
+            // time. And it logs an error for each tool of a user other than root.
             let function = if matches!(command.kind, Kind::Tool | Kind::Cib) {
                 "ask"
             } else {
@@ -271,7 +277,8 @@ fn log_commands(days: u32) -> Vec<Command> {
         );
         command(Kind::Journal(name), &format!("journalctl > {name}"), &code)
     };
-    // `paths` are alternatives. The first file that exists is read together with its predecessor, which log rotation has renamed.
+    // `paths` are alternatives. The first file that exists is read together with its predecessor,
+    // which log rotation has renamed.
     let file = |name, paths: &str, pattern: &str| {
         let code = format!(
             r#"for file in {paths}; do
@@ -292,7 +299,8 @@ done; exit {SKIPPED}"#
             ),
             "^",
         ),
-        // At the level `info`, Pacemaker logs every change of its configuration, with the passwords in it.
+        // At the level `info`, Pacemaker logs every change of its configuration, with the passwords
+        // in it.
         file(
             "pacemaker.log",
             "/var/log/pacemaker/pacemaker.log /var/log/pacemaker.log",
@@ -306,7 +314,8 @@ done; exit {SKIPPED}"#
     ]
 }
 
-/// Returns the command that pings all addresses at once: twenty short packets, and ten that fill the interface's MTU.
+/// Returns the command that pings all addresses at once: twenty short packets, and ten that fill
+/// the interface's MTU.
 fn ping_command(addresses: &[&str]) -> Option<Command> {
     let mut code = format!(
         r#"command -v ping >/dev/null || exit {SKIPPED}

@@ -1,8 +1,9 @@
 //! Removes keys and passwords from what the nodes have sent.
 //!
-//! The script only sends a salted digest of the key file. But corosync.conf may contain the key, and a log may quote the parameters of a
-//! fence device. This module removes the values that a configuration marks as secret, and recognises further secrets by the text before
-//! them. It removes rather too much than too little.
+//! The script only sends a salted digest of the key file. But corosync.conf may contain the key,
+//! and a log may quote the parameters of a fence device. This module removes the values that a
+//! configuration marks as secret, and recognises further secrets by the text before them. It
+//! removes rather too much than too little.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -16,7 +17,8 @@ pub(crate) const PLACEHOLDER: &str = "(removed)";
 /// A secret of fewer bytes is only removed where it is a whole word.
 const DISTINCTIVE_BYTES: usize = 6;
 
-/// Matches the names of secrets. `token` alone isn't among them, because that is corosync's timeout, and `authkey` is the key's file.
+/// Matches the names of secrets. `token` alone isn't among them, because that is corosync's
+/// timeout, and `authkey` is the key's file.
 const NAMES: &str = r"(?:pass(?:wd|word|phrase|\b)|pwd|secret|credential|community|psk|(?:api|access|private|priv|app)[_-]?(?:key|token)|auth[_-](?:key|token))";
 
 /// Matches text that a secret follows.
@@ -28,10 +30,12 @@ static BEFORE_SECRET: LazyLock<Regex> = LazyLock::new(|| {
 format!(r"--[\w-]*{NAMES}[\w-]*\s"),
 // The options of fence agents and their tools, and what a verbose agent sends to its device.
 r"\b(?:ipmitool|sshpass|snmp\w+|curl|mysql\w*|fence_\w+)\b.*?(?:\s-[a-z]|\bDEBUG:|\bSent:|\bExecuting:|\bRunning command:)".to_owned(),
-// The command lines of other programs, as systemd, the kernel, its audit log, sudo and QEMU's guest agent report them.
+// The command lines of other programs, as systemd, the kernel, its audit log, sudo and QEMU's guest
+// agent report them.
 r"\bsystemd(?:\[\d+\])?: (?:Start(?:ed|ing)|Stopp(?:ed|ing)|Finished|Failed to start) (?:\S+ - )?(?:\[systemd-run\] )?.?/\S+\s".to_owned(),
 r"\bcommand line(?: parameters|:)|\b(?:proctitle|cmdline|cmd|command|argc|args)=|\bguest-exec called:".to_owned(),
-        // The key in corosync.conf and in cmap, and the commands of a quorum device's heuristics, which may have any secret in them.
+        // The key in corosync.conf and in cmap, and the commands of a quorum device's heuristics,
+        // which may have any secret in them.
         r"^[\s#]*(?:\S+\.)?(?:key|exec_\S*)\s*:|\b(?:totem\.key|heuristics\.exec_\S*) \(\w+\) ="
             .to_owned(),
         r"authorization:|\btoken=".to_owned(),
@@ -39,7 +43,8 @@ r"\bcommand line(?: parameters|:)|\b(?:proctitle|cmdline|cmd|command|argc|args)=
     Regex::new(&format!("(?i){}", forms.join("|"))).expect("a valid expression")
 });
 
-/// Matches an XML element with an attribute that names a secret. The value may come before that attribute, so the whole element goes.
+/// Matches an XML element with an attribute that names a secret. The value may come before that
+/// attribute, so the whole element goes.
 static ELEMENT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(&format!(r#"(?i)<[^<>]*(?:name|id)=\\?["'][\w-]*{NAMES}"#))
         .expect("a valid expression")
@@ -49,7 +54,8 @@ static ELEMENT: LazyLock<Regex> = LazyLock::new(|| {
 static IN_URL: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"://[^/\s:@]*:(\S*)@").expect("a valid expression"));
 
-/// The values that the nodes' configurations mark as secret, the longest first, since a secret may contain another secret.
+/// The values that the nodes' configurations mark as secret, the longest first, since a secret may
+/// contain another secret.
 #[derive(Default)]
 pub(crate) struct Secrets(BTreeSet<(Reverse<usize>, String)>);
 
@@ -82,7 +88,8 @@ impl Secrets {
         self.0.extend(spellings.map(|it| (Reverse(it.len()), it)));
     }
 
-    /// Adds a setting's value if the setting is named like a secret, and the password if the value has a URL.
+    /// Adds a setting's value if the setting is named like a secret, and the password if the value
+    /// has a URL.
     pub(crate) fn add_setting(&mut self, name: &str, value: &str) {
         static NAME: LazyLock<Regex> = LazyLock::new(|| {
             Regex::new(&format!(r"(?i){NAMES}|^(?:totem\.)?key$|token$"))
@@ -120,7 +127,8 @@ impl Secrets {
     }
 }
 
-/// Returns a text without its secrets and control characters. Each line is cut off where its first secret begins.
+/// Returns a text without its secrets and control characters. Each line is cut off where its first
+/// secret begins.
 pub(crate) fn removed(text: &str) -> String {
     let mut kept = String::with_capacity(text.len());
     for line in text.lines() {
@@ -139,7 +147,8 @@ pub(crate) fn removed(text: &str) -> String {
     kept
 }
 
-/// Returns a corosync.conf without its secrets. A key is replaced by a text that is long enough, so that the file stays valid.
+/// Returns a corosync.conf without its secrets. A key is replaced by a text that is long enough, so
+/// that the file stays valid.
 pub(crate) fn removed_from_config(text: &str) -> String {
     static KEY: LazyLock<Regex> = LazyLock::new(|| {
         Regex::new(r"(?m)^(\s*(?:totem\.)?key\s*:).*").expect("a valid expression")

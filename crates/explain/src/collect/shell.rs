@@ -21,8 +21,9 @@ const MESSAGES_MAX: u64 = 64 << 10;
 /// The number of characters that are shown of such a message.
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// The time that a machine gets beyond twice the limit of a command. The machine enforces that limit itself, but it may lose its network,
-/// lack the program `timeout`, or have a command that no signal ends.
+/// The time that a machine gets beyond twice the limit of a command. The machine enforces that
+/// limit itself, but it may lose its network, lack the program `timeout`, or have a command that no
+/// signal ends.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// What one command printed.
@@ -96,7 +97,8 @@ impl Transcript {
     }
 }
 
-/// Runs the script on a machine. For another machine, it tries one destination after the other until `ssh` gets through.
+/// Runs the script on a machine. For another machine, it tries one destination after the other
+/// until `ssh` gets through.
 pub(crate) fn run(
     target: &Target,
     options: &Options,
@@ -111,8 +113,8 @@ pub(crate) fn run(
     if target.destinations.is_empty() {
         return run_command(shell, options, script, bar);
     }
-    // The user's options come first, because `ssh` keeps the first value of an option. It must not ask questions, as all nodes are
-    // contacted at once.
+    // The user's options come first, because `ssh` keeps the first value of an option. It must not
+    // ask questions, as all nodes are contacted at once.
     let timeout = format!("ConnectTimeout={}", options.limit.as_secs().max(1));
     let mut errors: Vec<String> = Vec::new();
     for destination in &target.destinations {
@@ -162,7 +164,8 @@ fn run_command(
             Ok(output) => {
                 bar.inc(1);
                 let is_last = output.index + 1 == script.commands.len();
-                // The first command is always kept, because an output shows that the machine was reached.
+                // The first command is always kept, because an output shows that the machine was
+                // reached.
                 if output.status != SKIPPED || output.index == 0 {
                     transcript.outputs.push(output);
                 }
@@ -178,7 +181,8 @@ fn run_command(
         RecvTimeoutError::Disconnected => {
             // The last line says why; a login banner may come before it.
             let mut texts = [(); 2].map(|()| messages.recv_timeout(GRACE).unwrap_or_default());
-            // Standard output only matters if standard error is empty, as with a login that runs a fixed command.
+            // Standard output only matters if standard error is empty, as with a login that runs a
+            // fixed command.
             texts.sort_by_key(|(is_error, _)| *is_error);
             let text = texts.map(|(_, text)| text).join("\n");
             let last = text.lines().rfind(|it| !it.trim().is_empty());
@@ -188,16 +192,19 @@ fn run_command(
             )
         }
     });
-    // It may have ended already. A `sudo` can't be killed by its user, and may hang, so only a thread waits for it.
+    // It may have ended already. A `sudo` can't be killed by its user, and may hang, so only a
+    // thread waits for it.
     let _ = child.kill();
     thread::spawn(move || child.wait());
     transcript
 }
 
-/// Starts threads that feed a child its script and read its pipes. Returns the channels for the commands' outputs and the child's messages.
-/// There are two messages: its standard error, marked with true, and what it has printed after the last command.
+/// Starts threads that feed a child its script and read its pipes. Returns the channels for the
+/// commands' outputs and the child's messages. There are two messages: its standard error, marked
+/// with true, and what it has printed after the last command.
 ///
-/// Nobody joins these threads, because a process that the child has started may keep a pipe open for ever.
+/// Nobody joins these threads, because a process that the child has started may keep a pipe open
+/// for ever.
 fn start_threads(
     child: &mut Child,
     script: &Script,
@@ -226,7 +233,8 @@ fn start_threads(
     (outputs, messages)
 }
 
-/// Splits what a script with `count` commands prints at the lines with the `marker`. Returns the text after the last.
+/// Splits what a script with `count` commands prints at the lines with the `marker`. Returns the
+/// text after the last.
 fn split(
     printed: impl Read,
     marker: &str,
@@ -248,7 +256,8 @@ fn split(
             continue;
         };
         next = index + 1;
-        // The script prints a line break before the marker, in case the output doesn't end with a line break.
+        // The script prints a line break before the marker, in case the output doesn't end with a
+        // line break.
         text.pop();
         // The caller may have given up.
         let _ = outputs.send(Output {

@@ -1,7 +1,8 @@
 //! Extracts facts from a packet capture.
 //!
-//! The crate `ringwright-explain` decodes the packets. This module first collects the Totem frames, knet pings, ARP and ICMP packets. At the
-//! end it works out which address belongs to which node, replays the frames through `rings`, and adds facts about addresses and ports.
+//! The crate `ringwright-explain` decodes the packets. This module first collects the Totem frames,
+//! knet pings, ARP and ICMP packets. At the end it works out which address belongs to which node,
+//! replays the frames through `rings`, and adds facts about addresses and ports.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -25,13 +26,16 @@ use crate::trace::decode::{
 /// Minimum number of unanswered ARP requests that are reported as a fact.
 const QUESTIONS_MIN: u64 = 2;
 
-/// A closed port that is being sent to causes about one ICMP error per second, so after this many seconds without one it is open.
+/// A closed port that is being sent to causes about one ICMP error per second, so after this many
+/// seconds without one it is open.
 const REFUSED_PAUSE: f64 = 2.0;
 
-/// After this many seconds without an answer, Linux drops an Ethernet address and requests it again.
+/// After this many seconds without an answer, Linux drops an Ethernet address and requests it
+/// again.
 const FORGOTTEN: f64 = 8.0;
 
-/// For this many seconds after a machine's first datagram, peers may still send to the machine that it replaces.
+/// For this many seconds after a machine's first datagram, peers may still send to the machine that
+/// it replaces.
 const REMEMBERED: f64 = 5.0;
 
 /// corosync's ports: one for each link of knet.
@@ -46,7 +50,8 @@ struct CaptureReader {
     nodes: BTreeMap<IpAddr, BTreeMap<NodeId, Position>>,
     /// The Ethernet addresses that used each IP address, with the first use.
     owners: BTreeMap<IpAddr, BTreeMap<Mac, Position>>,
-    /// The first and the last frame for each combination of destination address, source address and destination Ethernet address.
+    /// The first and the last frame for each combination of destination address, source address and
+    /// destination Ethernet address.
     destinations: BTreeMap<(IpAddr, IpAddr, Mac), (Position, Position)>,
     /// The source and destination addresses of all cluster traffic.
     pairs: BTreeSet<(IpAddr, IpAddr)>,
@@ -58,7 +63,8 @@ struct CaptureReader {
     links: Links,
     /// The first and the last ICMP "port unreachable" for each address and port.
     refused: BTreeMap<(IpAddr, u16), (Position, Position)>,
-    /// The times at which the machine with an address showed that it is up, by an ARP reply or an ICMP error.
+    /// The times at which the machine with an address showed that it is up, by an ARP reply or an
+    /// ICMP error.
     answers: Vec<(IpAddr, Position)>,
     /// The times at which the machine with an address broadcast an ARP request for another address.
     arp_broadcasts: Vec<(IpAddr, Position)>,
@@ -136,7 +142,8 @@ impl CaptureReader {
                 self.loopback.entry(address).or_insert(at);
             }
         }
-        // Other nodes may retransmit a message, so its originator needn't be the sender. knet's header names the real sender.
+        // Other nodes may retransmit a message, so its originator needn't be the sender. knet's
+        // header names the real sender.
         let sender = match datagram.carrier {
             Some(carrier) => Some(carrier.node),
             None => Some(node).filter(|_| !matches!(info, RingInfo::Message { .. }) && node.0 != 0),
@@ -152,8 +159,8 @@ impl CaptureReader {
         self.frames.push((from, to, at, node, info));
     }
 
-    /// Records a knet packet without a message, which shows that its node runs. The node of an encrypted packet is only known if its
-    /// address is listed.
+    /// Records a knet packet without a message, which shows that its node runs. The node of an
+    /// encrypted packet is only known if its address is listed.
     fn record_knet_signal(&mut self, signal: &Signal) {
         let datagram = &signal.datagram;
         let (at, from, to) = (Position::new(datagram), datagram.from, datagram.to);
@@ -239,7 +246,8 @@ impl CaptureReader {
         }
     }
 
-    /// Evaluates the collected data. `source` names the capture, and `start` is its wall-clock time in nanoseconds since 1970.
+    /// Evaluates the collected data. `source` names the capture, and `start` is its wall-clock time
+    /// in nanoseconds since 1970.
     fn facts(self, source: String, start: u64, cluster: &ClusterConfigs) -> Facts {
         let (mut names, mut addresses) = files::known_nodes(cluster);
         let listed: BTreeSet<_> = addresses.values().copied().collect();
@@ -335,7 +343,8 @@ impl CaptureReader {
         }
     }
 
-    /// Returns facts about what a node's machine did while the node was silent, and when it returned.
+    /// Returns facts about what a node's machine did while the node was silent, and when it
+    /// returned.
     fn silences(&self, facts: &[Fact], addresses: &BTreeMap<IpAddr, NodeId>) -> Vec<Fact> {
         let first = |list: &[(IpAddr, Position)], node: NodeId, from: f64, to: f64| {
             let of_node = |address: &IpAddr| addresses.get(address) == Some(&node);
@@ -374,7 +383,8 @@ impl CaptureReader {
         found
     }
 
-    /// Returns facts about which machine has which address: duplicates, misdirected frames, or that there are none.
+    /// Returns facts about which machine has which address: duplicates, misdirected frames, or that
+    /// there are none.
     fn ownership(&self, addresses: &BTreeMap<IpAddr, NodeId>) -> Vec<Fact> {
         let mut facts = Vec::new();
         for (&address, macs) in &self.owners {
@@ -418,8 +428,8 @@ impl CaptureReader {
         facts
     }
 
-    /// Returns the Ethernet addresses of the same node's other IP addresses. They are no duplicates: Linux answers ARP for an address on
-    /// every interface.
+    /// Returns the Ethernet addresses of the same node's other IP addresses. They are no
+    /// duplicates: Linux answers ARP for an address on every interface.
     fn other_interfaces(
         &self,
         address: IpAddr,
@@ -479,7 +489,8 @@ impl CaptureReader {
         hosts.map(|(&(_, port), _)| port)
     }
 
-    /// Returns facts about unreadable datagrams on the cluster's ports, and about addresses that several nodes share.
+    /// Returns facts about unreadable datagrams on the cluster's ports, and about addresses that
+    /// several nodes share.
     fn unreadable_facts(&self) -> Vec<Fact> {
         let mut facts = Vec::new();
         let ports: BTreeSet<_> = self.used_ports().collect();

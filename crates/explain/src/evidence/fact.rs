@@ -1,6 +1,7 @@
 //! The facts that a capture or a journal can show, and their wording.
 //!
-//! The modules `capture` and `journal` produce [`Facts`]; the causes' judges query them, and `show` prints them.
+//! The modules `capture` and `journal` produce [`Facts`]; the causes' judges query them, and `show`
+//! prints them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -122,14 +123,16 @@ pub(crate) enum FactKind {
         /// The state in which it returns.
         state: ReturnState,
     },
-    /// `by` lists `peer` in a join message although `peer` is outside its ring, so `by` or another member receives from `peer`.
+    /// `by` lists `peer` in a join message although `peer` is outside its ring, so `by` or another
+    /// member receives from `peer`.
     Hears {
         /// The sender of the join message.
         by: NodeId,
         /// The node that it lists.
         peer: NodeId,
     },
-    /// `by` never listed `peer` in a join message, although `peer` sent it datagrams that require an answer.
+    /// `by` never listed `peer` in a join message, although `peer` sent it datagrams that require
+    /// an answer.
     DoesNotHear {
         /// The node that doesn't react.
         by: NodeId,

@@ -1,6 +1,7 @@
 //! What the corosync.conf files contribute to the evaluation of a capture or a journal.
 //!
-//! They give the nodes' names and addresses, and the facts that files differ or that a node isn't listed.
+//! They give the nodes' names and addresses, and the facts that files differ or that a node isn't
+//! listed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -1,6 +1,8 @@
-//! Guesses the nodes behind addresses that receive cluster traffic in a capture, but never send any.
+//! Guesses the nodes behind addresses that receive cluster traffic in a capture, but never send
+//! any.
 //!
-//! A node that never sends doesn't reveal its id, yet it is often the very node that the user asks about. The module `capture` uses this.
+//! A node that never sends doesn't reveal its id, yet it is often the very node that the user asks
+//! about. The module `capture` uses this.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -24,9 +26,9 @@ pub(crate) fn silent_receivers(
 
 /// Assigns the `silent` addresses to nodes.
 ///
-/// If every node in `mentioned` has an address, they belong to further nodes, which get made-up ids counting down from the highest. If
-/// exactly one node lacks an address and one address is silent, the two belong together. Any other case is ambiguous, and nothing is
-/// assigned.
+/// If every node in `mentioned` has an address, they belong to further nodes, which get made-up ids
+/// counting down from the highest. If exactly one node lacks an address and one address is silent,
+/// the two belong together. Any other case is ambiguous, and nothing is assigned.
 pub(crate) fn assign_owners(
     silent: &BTreeSet<IpAddr>,
     mentioned: &BTreeSet<NodeId>,

@@ -1,7 +1,8 @@
 //! Extracts facts from a ringwright node's journal.
 //!
-//! The journal is replayed with `ringwright-explain`. The datagrams that the node received and sent go through `rings`, as those of a capture
-//! do, and its own events add facts that no capture has, such as pauses.
+//! The journal is replayed with `ringwright-explain`. The datagrams that the node received and sent
+//! go through `rings`, as those of a capture do, and its own events add facts that no capture has,
+//! such as pauses.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -39,7 +40,8 @@ struct JournalReader {
     end: Position,
 }
 
-/// Replays the `parts` of a journal, and returns its facts. If it covers several runs, the node id of the last one is used.
+/// Replays the `parts` of a journal, and returns its facts. If it covers several runs, the node id
+/// of the last one is used.
 pub(crate) fn facts(parts: &[PathBuf], cluster: &ClusterConfigs) -> Result<Facts, Failure> {
     let mut reader = JournalReader::default();
     let outcome = replay(parts, |moment| reader.moment(&moment));

@@ -1,7 +1,8 @@
 //! Derives a verdict on each cause from the facts.
 //!
-//! Each cause in `causes::splits` has a [`Judge`]. That function looks for facts that the cause would produce, and for facts that
-//! contradict it; if it finds neither, the verdict is that the evidence is silent. This module provides the queries that judges use.
+//! Each cause in `causes::splits` has a [`Judge`]. That function looks for facts that the cause
+//! would produce, and for facts that contradict it; if it finds neither, the verdict is that the
+//! evidence is silent. This module provides the queries that judges use.
 
 mod links;
 
@@ -148,7 +149,8 @@ impl<'a> Case<'a> {
             .any(|(outside, _)| Some(*outside) == node)
     }
 
-    /// Returns true if the node's port stays closed or its address gets no ARP reply, so that its daemon or machine is gone.
+    /// Returns true if the node's port stays closed or its address gets no ARP reply, so that its
+    /// daemon or machine is gone.
     pub(crate) fn is_absent(&self, node: NodeId) -> bool {
         self.facts_matching(|kind| match kind {
             FactKind::Refused { host, last, .. } => *last && self.node_of(*host) == Some(node),
@@ -165,8 +167,8 @@ impl<'a> Case<'a> {
         self.facts_matching(matching).next()
     }
 
-    /// Returns how a node came back. If it did so more than once, a return from its own ring takes precedence, because it shows
-    /// that the node was running.
+    /// Returns how a node came back. If it did so more than once, a return from its own ring takes
+    /// precedence, because it shows that the node was running.
     pub(crate) fn return_after_silence(&self, node: NodeId) -> Option<(ReturnState, &'a Fact)> {
         let matching = self.facts.seen.iter().filter_map(|fact| match fact.kind {
             FactKind::Returns { node: n, state } if n == node => Some((state, fact)),
@@ -175,7 +177,8 @@ impl<'a> Case<'a> {
         matching.min_by_key(|(state, _)| *state != ReturnState::OwnRing)
     }
 
-    /// Completes an assessment that has no reason at all, with the reason that no node is outside the ring, or else with `missing`.
+    /// Completes an assessment that has no reason at all, with the reason that no node is outside
+    /// the ring, or else with `missing`.
     pub(crate) fn or_silent(&self, mut assessment: Assessment, missing: &str) -> Assessment {
         let reasons = [
             &assessment.supported,
@@ -195,7 +198,8 @@ impl<'a> Case<'a> {
         assessment
     }
 
-    /// Adds a reason if no node is outside a ring. If a node ignores pings but sends, that rules out the causes that would silence it.
+    /// Adds a reason if no node is outside a ring. If a node ignores pings but sends, that rules
+    /// out the causes that would silence it.
     pub(crate) fn if_all_inside(&self, assessment: &mut Assessment, conclusion: &str) {
         if !self.outside.is_empty() {
             return;

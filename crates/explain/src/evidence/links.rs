@@ -1,6 +1,7 @@
 //! Extracts facts about knet's links from the pings and pongs in a capture.
 //!
-//! It reports links that work, periods without pongs, and hosts with another cipher or key. The module `capture` feeds it.
+//! It reports links that work, periods without pongs, and hosts with another cipher or key. The
+//! module `capture` feeds it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -73,8 +74,8 @@ impl Links {
         }
     }
 
-    /// Assigns silent addresses to nodes that were only heard on other links. Ambiguous addresses are dropped, because they don't belong
-    /// to further nodes.
+    /// Assigns silent addresses to nodes that were only heard on other links. Ambiguous addresses
+    /// are dropped, because they don't belong to further nodes.
     pub(crate) fn assign(
         &self,
         silent: &mut BTreeSet<IpAddr>,
@@ -102,7 +103,8 @@ impl Links {
                 silent.retain(|address| !unheard.contains(address));
             }
         }
-        // A node that is silent on all links has one address on each. Keep only the first, so that it counts as one node.
+        // A node that is silent on all links has one address on each. Keep only the first, so that
+        // it counts as one node.
         let mut silences = links.values().filter(|hosts| !hosts.is_disjoint(silent));
         silences.next();
         for address in silences.flatten().copied().collect::<Vec<_>>() {
@@ -192,8 +194,8 @@ impl Links {
     }
 }
 
-/// Merges another fact into this one if both have the same cause: a silent node that several nodes ping, or two nodes that don't hear
-/// each other. Returns false otherwise.
+/// Merges another fact into this one if both have the same cause: a silent node that several nodes
+/// ping, or two nodes that don't hear each other. Returns false otherwise.
 fn extend(fact: &mut FactKind, other: &FactKind) -> bool {
     let (
         FactKind::NoPong {

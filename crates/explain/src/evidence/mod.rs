@@ -1,8 +1,10 @@
-//! Evaluates a packet capture or a node's journal: it extracts facts, and then gives a verdict on each known cause.
+//! Evaluates a packet capture or a node's journal: it extracts facts, and then gives a verdict on
+//! each known cause.
 //!
-//! The modules `capture` and `journal` convert their input to the common form in `traffic`, from which `rings` reconstructs the rings
-//! and who heard whom. They add facts about links, addresses and configuration files. The module `judge` then applies each cause's test
-//! to the facts. The result is an [`Evidence`], which the report prints.
+//! The modules `capture` and `journal` convert their input to the common form in `traffic`, from
+//! which `rings` reconstructs the rings and who heard whom. They add facts about links, addresses
+//! and configuration files. The module `judge` then applies each cause's test to the facts. The
+//! result is an [`Evidence`], which the report prints.
 
 mod capture;
 pub(crate) mod fact;
@@ -40,8 +42,8 @@ pub(crate) struct Evidence {
     verdicts: Vec<Verdict>,
 }
 
-/// Evaluates a capture. `key` decrypts knet traffic, and comes with the path of its file. `cluster` contains one file shared by all nodes,
-/// a file for each node, or none.
+/// Evaluates a capture. `key` decrypts knet traffic, and comes with the path of its file. `cluster`
+/// contains one file shared by all nodes, a file for each node, or none.
 pub(crate) fn of_capture(
     path: &Path,
     key: Option<&(PathBuf, Key)>,
@@ -61,7 +63,8 @@ pub(crate) fn of_journal(
 }
 
 impl Evidence {
-    /// Returns the supported causes, each with the name of a node that is outside the ring and the first reason.
+    /// Returns the supported causes, each with the name of a node that is outside the ring and the
+    /// first reason.
     pub(crate) fn supported_with_reasons(&self) -> Vec<(&'static Cause, Option<String>, String)> {
         let outside = self.facts.seen.iter().find_map(|fact| match fact.kind {
             fact::FactKind::Outside { node, .. } => Some(self.facts.name(node)),

@@ -1,7 +1,8 @@
-//! Reconstructs from Totem traffic which rings existed, which nodes were outside them, and which nodes heard each other.
+//! Reconstructs from Totem traffic which rings existed, which nodes were outside them, and which
+//! nodes heard each other.
 //!
-//! The modules `capture` and `journal` pass every datagram to [`Rings::record`], and then ask for the facts. A node counts as hearing
-//! another if it lists that node in a join message.
+//! The modules `capture` and `journal` pass every datagram to [`Rings::record`], and then ask for
+//! the facts. A node counts as hearing another if it lists that node in a join message.
 
 mod absence;
 
@@ -13,22 +14,25 @@ use super::fact::{Fact, FactKind, Position};
 use super::traffic::{RingDatagram, RingInfo};
 use absence::Sighting;
 
-/// A node that leaves this many datagrams unanswered, over at least [`UNHEARD_SECONDS`], doesn't receive them. corosync announces a ring a
-/// few times a second.
+/// A node that leaves this many datagrams unanswered, over at least [`UNHEARD_SECONDS`], doesn't
+/// receive them. corosync announces a ring a few times a second.
 const UNHEARD_MIN: u64 = 5;
 /// The minimum duration of a run of unanswered datagrams that counts.
 const UNHEARD_SECONDS: f64 = 1.0;
 
-/// A node that sent something within this many seconds is alive: a lone corosync node announces itself a few times a second.
+/// A node that sent something within this many seconds is alive: a lone corosync node announces
+/// itself a few times a second.
 const ALIVE_SECONDS: f64 = 1.0;
 
-/// Minimum time between two records of a node naming another, in seconds; a JOIN is repeated every 50 ms.
+/// Minimum time between two records of a node naming another, in seconds; a JOIN is repeated every
+/// 50 ms.
 const HEARS_PAUSE: f64 = 0.5;
 
 /// Minimum number of successive rings with the same members that count as flapping.
 const FLAPPING_MIN: usize = 3;
 
-/// Over knet, a node that starts or returns needs up to this many seconds to join the ring: its links must answer first.
+/// Over knet, a node that starts or returns needs up to this many seconds to join the ring: its
+/// links must answer first.
 const JOINING_SECONDS: f64 = 5.0;
 
 /// Minimum duration of a partition in seconds; shorter ones are steps of a growing ring.
@@ -82,10 +86,11 @@ pub(crate) struct Rings {
     seen: Vec<Ring>,
     /// Each node's current ring.
     on: BTreeMap<NodeId, RingId>,
-    /// The times at which the first node listed the second in a join message, at most one per [`HEARS_PAUSE`].
+    /// The times at which the first node listed the second in a join message, at most one per
+    /// [`HEARS_PAUSE`].
     hears: BTreeMap<(NodeId, NodeId), Vec<Position>>,
-    /// Unanswered datagrams from the second node to the first. A run ends when the first node names the second, or both are in
-    /// one ring.
+    /// Unanswered datagrams from the second node to the first. A run ends when the first node names
+    /// the second, or both are in one ring.
     unanswered: BTreeMap<(NodeId, NodeId), Vec<UnansweredRun>>,
     /// The pairs in `unanswered` whose last run has ended.
     ended: BTreeSet<(NodeId, NodeId)>,
@@ -120,7 +125,8 @@ impl Rings {
         }
         match info {
             RingInfo::Token { ring, requests } => {
-                // A capture on one side doesn't show every member forwarding the token, so add the receiver.
+                // A capture on one side doesn't show every member forwarding the token, so add the
+                // receiver.
                 self.senders.entry(*ring).or_default().extend(to);
                 self.record_ring(*ring, *from, *at);
                 self.requests.0 += requests;
@@ -161,7 +167,8 @@ impl Rings {
         }
     }
 
-    /// Records the previous rings of the members in a commit token. A capture is scanned for these in advance.
+    /// Records the previous rings of the members in a commit token. A capture is scanned for these
+    /// in advance.
     pub(crate) fn record_origins(&mut self, info: &RingInfo) {
         if let RingInfo::Commit { origins, .. } = info {
             for &(node, ring) in origins {
@@ -171,7 +178,8 @@ impl Rings {
         }
     }
 
-    /// Records that `sender` sent a datagram to which `receiver` has to react if it is in another ring.
+    /// Records that `sender` sent a datagram to which `receiver` has to react if it is in another
+    /// ring.
     fn record_request(&mut self, sender: NodeId, receiver: NodeId, at: Position) {
         let pair = (receiver, sender);
         if self.share_ring(sender, receiver) {
@@ -236,8 +244,8 @@ impl Rings {
         });
     }
 
-    /// Without a commit token, the ring's members are those in the last JOIN of its representative, because all have agreed to
-    /// them.
+    /// Without a commit token, the ring's members are those in the last JOIN of its representative,
+    /// because all have agreed to them.
     fn infer_members(&mut self, ring: RingId, from: NodeId) {
         if let Some((sequence, members)) = self.proposed.get(&ring.rep)
             && *sequence < ring.seq
@@ -330,7 +338,8 @@ impl Rings {
         facts
     }
 
-    /// Returns the node's first datagram, or the start of its first ring with other nodes, which must have heard it by then.
+    /// Returns the node's first datagram, or the start of its first ring with other nodes, which
+    /// must have heard it by then.
     fn first_sign(&self, node: NodeId) -> Option<Position> {
         let sightings = self
             .sightings
@@ -398,8 +407,8 @@ impl Rings {
             .collect()
     }
 
-    /// Returns which nodes were together and when, regardless of ring ids. A partition ends when one of its members is in a ring
-    /// with other nodes.
+    /// Returns which nodes were together and when, regardless of ring ids. A partition ends when
+    /// one of its members is in a ring with other nodes.
     fn partitions(&self, visibility: Visibility) -> Vec<Partition<'_>> {
         let mut partitions: Vec<Partition<'_>> = Vec::new();
         let mut open: Vec<usize> = Vec::new();
@@ -429,7 +438,8 @@ impl Rings {
         partitions
     }
 
-    /// Returns true if all members of a ring are known: from one side, members that pass the token among themselves are not seen.
+    /// Returns true if all members of a ring are known: from one side, members that pass the token
+    /// among themselves are not seen.
     fn is_whole(&self, ring: &Ring, visibility: Visibility) -> bool {
         let is_known = self.announced.contains_key(&ring.id) || self.left_behind.contains(&ring.id);
         match visibility {
@@ -438,8 +448,8 @@ impl Rings {
         }
     }
 
-    /// Returns the largest partition that excludes a node, and the longest of these; short-lived ones while a ring grows don't
-    /// count.
+    /// Returns the largest partition that excludes a node, and the longest of these; short-lived
+    /// ones while a ring grows don't count.
     fn largest_partition(
         &self,
         known: &BTreeSet<NodeId>,
@@ -455,7 +465,8 @@ impl Rings {
             })
     }
 
-    /// Returns facts about the known nodes that are missing from a partition without having left cleanly.
+    /// Returns facts about the known nodes that are missing from a partition without having left
+    /// cleanly.
     fn missing_from_partition(
         &self,
         known: &BTreeSet<NodeId>,
@@ -478,7 +489,8 @@ impl Rings {
         outside
     }
 
-    /// Returns the times at which a node sent datagrams. With knet, those within [`JOINING_SECONDS`] of a start or a silence are left out.
+    /// Returns the times at which a node sent datagrams. With knet, those within
+    /// [`JOINING_SECONDS`] of a start or a silence are left out.
     fn settled_times(&self, node: NodeId) -> impl Iterator<Item = Position> {
         let joining = if self.has_links { JOINING_SECONDS } else { 0.0 };
         let (mut begun, mut last) = (f64::MIN, f64::MIN);

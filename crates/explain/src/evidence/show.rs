@@ -1,4 +1,5 @@
-//! Prints the facts and verdicts from a capture or a journal, as text for `explain -v` or as JSON for `explain --json`.
+//! Prints the facts and verdicts from a capture or a journal, as text for `explain -v` or as JSON
+//! for `explain --json`.
 
 use std::io::{self, Write};
 
@@ -48,7 +49,8 @@ impl Evidence {
         }
     }
 
-    /// Returns the facts to show, with only the first and last of many rings, and the number of rings left out.
+    /// Returns the facts to show, with only the first and last of many rings, and the number of
+    /// rings left out.
     fn facts_to_show(&self) -> (Vec<&Fact>, usize) {
         let is_ring = |fact: &&Fact| matches!(fact.kind, FactKind::Ring { .. });
         let rings = self.facts.seen.iter().filter(is_ring).count();

@@ -1,6 +1,7 @@
 //! Totem traffic, reduced to what is needed for reconstructing rings.
 //!
-//! Captures and journals are both converted to [`RingDatagram`]s, so that the module `rings` can analyse either.
+//! Captures and journals are both converted to [`RingDatagram`]s, so that the module `rings` can
+//! analyse either.
 
 use std::collections::BTreeSet;
 
@@ -153,7 +154,8 @@ impl RingInfo {
             .copied()
     }
 
-    /// Returns true if a node outside the sender's ring reacts to it, which shows that the node received it.
+    /// Returns true if a node outside the sender's ring reacts to it, which shows that the node
+    /// received it.
     pub(crate) fn expects_answer(&self) -> bool {
         matches!(self, Self::Join { .. } | Self::Merge { .. })
     }

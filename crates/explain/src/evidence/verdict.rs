@@ -1,4 +1,5 @@
-//! The types for the result of evaluating a capture or a journal: for each cause, a finding and its reasons.
+//! The types for the result of evaluating a capture or a journal: for each cause, a finding and its
+//! reasons.
 //!
 //! The module `judge` creates them, and `show` prints them.
 
@@ -19,7 +20,8 @@ pub(crate) enum Finding {
 /// A reason for a finding.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Reason {
-    /// When the underlying fact was observed; `None` if the reason is that something wasn't observed.
+    /// When the underlying fact was observed; `None` if the reason is that something wasn't
+    /// observed.
     pub(crate) at: Option<Position>,
     /// The reason as a sentence for the user.
     pub(crate) text: String,

@@ -1,7 +1,8 @@
-//! A [`Case`] is everything that is known about one cluster: its hosts with their logs, its configuration, and its last outage.
+//! A [`Case`] is everything that is known about one cluster: its hosts with their logs, its
+//! configuration, and its last outage.
 //!
-//! This module determines the outage, that is, which nodes were separated from the others and when. The rules in `ringwright-explain` take
-//! a case as their input.
+//! This module determines the outage, that is, which nodes were separated from the others and when.
+//! The rules in `ringwright-explain` take a case as their input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -23,14 +24,16 @@ use super::time::Moment;
 use super::tools::{Quorum, Resources};
 use super::untrusted::safe_name;
 
-/// The maximum time in seconds between two nodes' log messages about the same event. Each node notices the event independently.
+/// The maximum time in seconds between two nodes' log messages about the same event. Each node
+/// notices the event independently.
 pub const TOGETHER: f64 = 15.0;
 
-/// Tells a dead process from an unreachable host by how early knet reported the link as down. A running host refuses packets for a dead
-/// process at once, so the link goes down at least this fraction of the logged token silence before the token warning.
+/// Tells a dead process from an unreachable host by how early knet reported the link as down. A
+/// running host refuses packets for a dead process at once, so the link goes down at least this
+/// fraction of the logged token silence before the token warning.
 const REFUSED: f64 = 0.75;
-/// For an unreachable host, the corresponding fraction is at most this value. Packets to the host vanish, which knet only notices after a
-/// timeout.
+/// For an unreachable host, the corresponding fraction is at most this value. Packets to the host
+/// vanish, which knet only notices after a timeout.
 const DROPPED: f64 = 0.67;
 
 /// A ring of all nodes that lasts for this many seconds separates two outages.
@@ -49,7 +52,8 @@ pub struct Outage {
     pub orderly: bool,
     /// True if the files don't show whether the lost nodes sent leave messages.
     pub is_unclear: bool,
-    /// True if both sides have the same size, so that the fault may just as well be on the other side.
+    /// True if both sides have the same size, so that the fault may just as well be on the other
+    /// side.
     pub is_mutual: bool,
     /// The nodes that were already missing before this loss, according to a log.
     pub absent: BTreeSet<u32>,
@@ -84,8 +88,8 @@ pub struct Case {
     pub has_two_node: bool,
     /// True if a corosync.conf, or the output of `corosync-cmapctl`, configures a quorum device.
     pub has_device: bool,
-    /// The largest number of links per node in the corosync.conf files. It is 0 without a nodelist, which was usual before corosync 3, and
-    /// `None` without files.
+    /// The largest number of links per node in the corosync.conf files. It is 0 without a nodelist,
+    /// which was usual before corosync 3, and `None` without files.
     links: Option<usize>,
     /// The corosync.conf files.
     pub files: Vec<Config>,
@@ -166,7 +170,8 @@ impl Case {
         case
     }
 
-    /// Derives the set of nodes and the last outage from the hosts. Logs are preferred to tool outputs.
+    /// Derives the set of nodes and the last outage from the hosts. Logs are preferred to tool
+    /// outputs.
     fn derive_nodes_and_outage(&mut self) {
         self.nodes = self
             .names
@@ -183,8 +188,8 @@ impl Case {
         self.outage = self.in_logs().or_else(|| self.in_tools());
     }
 
-    /// Returns true if more than one node is known, and their views can be compared: each has the output of tools, or each has a log
-    /// with times that begins before its first problem.
+    /// Returns true if more than one node is known, and their views can be compared: each has the
+    /// output of tools, or each has a log with times that begins before its first problem.
     pub fn covers_all_nodes(&self) -> bool {
         let has_whole_log = |host: &HostEvidence| {
             let mut before = host.log.iter().take_while(|it| !it.event.is_trouble());
@@ -203,7 +208,8 @@ impl Case {
         self.files.get(host.config?)
     }
 
-    /// Returns the last status of the resources from each host. The sides without quorum, which stop everything, come last.
+    /// Returns the last status of the resources from each host. The sides without quorum, which
+    /// stop everything, come last.
     pub fn statuses(&self) -> Vec<&(Place, Resources)> {
         let mut all: Vec<_> = self
             .hosts
@@ -275,7 +281,8 @@ impl Case {
         named
     }
 
-    // --- names -------------------------------------------------------------------------------------------------------------
+    // ---
+    // names -------------------------------------------------------------------------------------------------------------
 
     /// Returns a node's name, or `node 3` if the name is unknown.
     pub fn name(&self, id: u32) -> String {
@@ -294,7 +301,8 @@ impl Case {
         }
     }
 
-    /// Returns the first host whose log has an error or a message with these words, and the last such entry.
+    /// Returns the first host whose log has an error or a message with these words, and the last
+    /// such entry.
     pub fn last_with<'a>(&'a self, words: &'a str) -> Option<(&'a HostEvidence, &'a Entry)> {
         self.hosts.iter().find_map(|host| {
             let is_it = move |event: &LogEvent| matches!(event, LogEvent::Error(text) | LogEvent::Message(text) if text.contains(words));
@@ -302,7 +310,8 @@ impl Case {
         })
     }
 
-    /// Returns a name for a host in messages: its own name, its node's name, or else a description by its file.
+    /// Returns a name for a host in messages: its own name, its node's name, or else a description
+    /// by its file.
     pub fn host_name(&self, host: &HostEvidence) -> String {
         let is_other = |other: &&HostEvidence| host.id.is_some() && other.id == host.id;
         let id = host
@@ -310,7 +319,8 @@ impl Case {
             .filter(|_| self.hosts.iter().filter(is_other).count() == 1);
         let name = host.name.clone().or_else(|| id.map(|id| self.name(id)));
         name.unwrap_or_else(|| match host.log.first() {
-            // A tool's output and a log in one file are probably from one host, even if nothing connects them.
+            // A tool's output and a log in one file are probably from one host, even if nothing
+            // connects them.
             Some(entry) if self.hosts.len() > 1 && self.paths.len() > 1 => {
                 format!("the host of {}", safe_name(&self.file(entry.place)))
             }
@@ -374,7 +384,8 @@ impl Case {
         format!("{}:{}", self.file(place), place.line)
     }
 
-    /// Returns the file of a place: its name, with its directory if other files have that name, or else its whole path.
+    /// Returns the file of a place: its name, with its directory if other files have that name, or
+    /// else its whole path.
     fn file(&self, place: Place) -> String {
         let path = &self.paths[place.file];
         let parts: Vec<_> = path.iter().collect();
@@ -383,7 +394,8 @@ impl Case {
                 .iter()
                 .collect::<PathBuf>()
         });
-        // `ringwright collect` gives the files of all nodes the same names, so they always need their directory.
+        // `ringwright collect` gives the files of all nodes the same names, so they always need
+        // their directory.
         let is_unique = |end: &PathBuf| {
             self.paths
                 .iter()
@@ -404,7 +416,8 @@ impl Case {
         self.nodes.difference(nodes).copied().collect()
     }
 
-    // --- the last outage -----------------------------------------------------------------------------------------------------
+    // --- the last
+    // outage -----------------------------------------------------------------------------------------------------
 
     /// Finds the last ring that lost members, as the larger side logged it.
     fn in_logs(&self) -> Option<Outage> {
@@ -415,7 +428,8 @@ impl Case {
         let at = |loss: &Loss<'_>| loss.entry.at.unwrap_or_default().0;
         let last = losses.iter().map(at).max_by(f64::total_cmp)?;
         let recent = losses.iter().filter(|loss| last - at(loss) <= TOGETHER);
-        // If two sides are equally large, a failure matters more than a proper stop shortly before it.
+        // If two sides are equally large, a failure matters more than a proper stop shortly before
+        // it.
         let loss = recent.max_by_key(|loss| (loss.members.len(), !loss.orderly))?;
         let (inside, outside) = (loss.members.len(), loss.left.len());
         Some(Outage {
@@ -443,8 +457,9 @@ impl Case {
     fn in_tools(&self) -> Option<Outage> {
         let views = self.hosts.iter().filter_map(HostEvidence::last_quorum);
         let views = views.filter(|(_, quorum)| self.newer_ring_without(quorum).is_none());
-        // A lost node stays in the ring until the token times out, and longer if only long packets get lost. knet's links show the loss
-        // earlier, so a complete ring doesn't count if their state is known.
+        // A lost node stays in the ring until the token times out, and longer if only long packets
+        // get lost. knet's links show the loss earlier, so a complete ring doesn't count if their
+        // state is known.
         let has_links =
             |host: &HostEvidence| host.links.last().is_some_and(|(_, links)| links.is_knet);
         let is_measured = self.hosts.iter().any(has_links);
@@ -455,7 +470,8 @@ impl Case {
         });
         let has_quorum = self.hosts.iter().any(|host| host.last_quorum().is_some());
         let links = self.hosts.iter().filter_map(|host| {
-            // `cfgtool -n` omits unreachable nodes, so its output doesn't replace an earlier one of `cfgtool -s`.
+            // `cfgtool -n` omits unreachable nodes, so its output doesn't replace an earlier one of
+            // `cfgtool -s`.
             let mut outputs = host.links.iter().rev();
             let (place, links) = outputs.find(|(_, links)| links.is_whole(&self.nodes))?;
             // With udp and udpu, the tool shows the members of a ring, perhaps of an old one.
@@ -469,7 +485,8 @@ impl Case {
                 false,
             ))
         });
-        // `max_by_key` takes the last of equal groups. quorumtool's outputs come last, because they list the real members.
+        // `max_by_key` takes the last of equal groups. quorumtool's outputs come last, because they
+        // list the real members.
         let all = links.chain(quorum);
         let size =
             |(_, members, is_quorate): &(Place, BTreeSet<u32>, bool)| (members.len(), *is_quorate);
@@ -507,8 +524,8 @@ impl Case {
         (!outage.outside.is_empty()).then_some(outage)
     }
 
-    /// Returns the quorumtool output of another member that shows a newer ring without this output's node. If there is one, this output is
-    /// outdated, or its node has stopped receiving.
+    /// Returns the quorumtool output of another member that shows a newer ring without this
+    /// output's node. If there is one, this output is outdated, or its node has stopped receiving.
     pub fn newer_ring_without(&self, quorum: &Quorum) -> Option<&Quorum> {
         let others = self.hosts.iter().filter_map(HostEvidence::last_quorum);
         let mut newer = others
@@ -534,7 +551,8 @@ impl Case {
         shown.peek().is_some() && shown.all(|members: BTreeSet<u32>| members == self.nodes)
     }
 
-    /// Returns true if `at` is at most `seconds` before the outage, or just after it. Also true if either time is unknown.
+    /// Returns true if `at` is at most `seconds` before the outage, or just after it. Also true if
+    /// either time is unknown.
     pub fn is_recent(&self, at: Option<Moment>, seconds: f64) -> bool {
         let outage = self.outage.as_ref().and_then(|outage| outage.at);
         match (at, outage) {
@@ -543,7 +561,8 @@ impl Case {
         }
     }
 
-    /// Returns true if all nodes were in one ring again between `at` and the outage. What happened at `at` then isn't the outage's cause.
+    /// Returns true if all nodes were in one ring again between `at` and the outage. What happened
+    /// at `at` then isn't the outage's cause.
     pub fn is_over(&self, at: Option<Moment>) -> bool {
         let Some((at, lost)) = at.zip(self.outage.as_ref().and_then(|outage| outage.at)) else {
             return false;
@@ -556,8 +575,9 @@ impl Case {
             .any(|ring| ring >= at && lost.since(ring) >= WHOLE_MIN)
     }
 
-    /// Returns whether the host of a lost node refused packets, as a running host does when its daemon is gone, and the line that shows it.
-    /// Returns `None` if no log shows when the links to that node went down.
+    /// Returns whether the host of a lost node refused packets, as a running host does when its
+    /// daemon is gone, and the line that shows it. Returns `None` if no log shows when the links to
+    /// that node went down.
     pub fn host_refused_packets(&self, node: u32) -> Option<(bool, Place)> {
         let others = self.hosts.iter().filter(|host| host.id != Some(node));
         let mut found: Option<(bool, Place)> = None;
@@ -620,8 +640,8 @@ fn assign_files(hosts: &mut [HostEvidence], cluster: &ClusterConfigs) {
     }
 }
 
-/// Returns true if a link went down so long before the token warning that its packets must have been refused. `silence` is the time without
-/// a token that the warning reports, in milliseconds.
+/// Returns true if a link went down so long before the token warning that its packets must have
+/// been refused. `silence` is the time without a token that the warning reports, in milliseconds.
 fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
     let gap = warned.since(down) * 1000.0;
     // Times without fractions may be almost a second closer than they look.
@@ -632,9 +652,11 @@ fn is_refused(down: Moment, warned: Moment, silence: f64) -> bool {
     }
 }
 
-/// Returns the private IPv4 address from which corosync derived this node id, as it does without a nodelist.
+/// Returns the private IPv4 address from which corosync derived this node id, as it does without a
+/// nodelist.
 fn generated_from(id: u32) -> Option<Ipv4Addr> {
-    // corosync may have cleared the highest bit, and version 1.x on x86 takes the bytes in the other order.
+    // corosync may have cleared the highest bit, and version 1.x on x86 takes the bytes in the
+    // other order.
     let addresses =
         [id, id | 1 << 31, id.swap_bytes(), id.swap_bytes() | 1 << 31].map(Ipv4Addr::from);
     addresses

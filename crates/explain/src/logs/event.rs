@@ -1,8 +1,9 @@
-//! Turns log messages into [`LogEvent`]s, with one table of regular expressions each for corosync, for ringwright's daemon, and for the
-//! programs around them.
+//! Turns log messages into [`LogEvent`]s, with one table of regular expressions each for corosync,
+//! for ringwright's daemon, and for the programs around them.
 //!
-//! The patterns come from corosync 3.1.7 and libknet 1.25 under known faults, and from public logs of corosync 1.4 and 2.x. When a message
-//! of ringwright's daemon changes, its pattern here has to change too.
+//! The patterns come from corosync 3.1.7 and libknet 1.25 under known faults, and from public logs
+//! of corosync 1.4 and 2.x. When a message of ringwright's daemon changes, its pattern here has to
+//! change too.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -87,11 +88,13 @@ pub enum LogEvent {
     },
     /// A packet has a wrong digest: its sender uses another key or `crypto_hash`.
     OtherDigest,
-    /// A packet has the right digest but can't be decrypted: its sender uses another `crypto_cipher`.
+    /// A packet has the right digest but can't be decrypted: its sender uses another
+    /// `crypto_cipher`.
     OtherCipher,
     /// A packet from this address uses another transport.
     OtherTransport(String),
-    /// A packet was rejected because it came from an address or port other than that of the node that it names.
+    /// A packet was rejected because it came from an address or port other than that of the node
+    /// that it names.
     OtherSender {
         /// The address that the packet came from.
         address: String,
@@ -118,7 +121,8 @@ pub enum LogEvent {
     Refuses(u32),
     /// The host of the given node doesn't answer pings, so a fast ring excludes it at once.
     Unpinged(u32),
-    /// The given node is alive but outside the ring, because it and some member don't hear each other.
+    /// The given node is alive but outside the ring, because it and some member don't hear each
+    /// other.
     HalfHeard(u32),
     /// The node's link has its carrier and address again.
     Plugged,
@@ -126,7 +130,8 @@ pub enum LogEvent {
     Leaves(u32),
     /// Another program is already using the daemon's port.
     PortTaken,
-    /// corosync has been unable to form a ring for a long time, and suspects the network or a firewall.
+    /// corosync has been unable to form a ring for a long time, and suspects the network or a
+    /// firewall.
     Isolated,
     /// Quorum is reached or lost.
     Quorate(bool),
@@ -562,7 +567,8 @@ fn nodes(found: &Captures<'_>, group: usize) -> BTreeSet<u32> {
         .collect()
 }
 
-/// Combines the several lines that ringwright logs for a new ring into the events that corosync's log would give.
+/// Combines the several lines that ringwright logs for a new ring into the events that corosync's
+/// log would give.
 #[derive(Debug, Default)]
 pub struct RingChange {
     /// The nodes that were reported as gone since the last ring.
@@ -572,7 +578,8 @@ pub struct RingChange {
 }
 
 impl RingChange {
-    /// Returns the events to keep for a line. Those that only prepare the next ring are remembered, and not returned.
+    /// Returns the events to keep for a line. Those that only prepare the next ring are remembered,
+    /// and not returned.
     pub fn events_to_keep(&mut self, mut events: Vec<LogEvent>) -> Vec<LogEvent> {
         match &mut events[..] {
             [LogEvent::Leaves(node)] => {
@@ -621,7 +628,8 @@ impl LogEvent {
         )
     }
 
-    /// Returns the ring's representative, the member with the lowest id. Since corosync 3, it is the first part of a ring's id.
+    /// Returns the ring's representative, the member with the lowest id. Since corosync 3, it is
+    /// the first part of a ring's id.
     pub fn representative(&self) -> Option<u32> {
         let Self::Ring { id, .. } = self else {
             return None;
@@ -630,7 +638,8 @@ impl LogEvent {
         node.parse().ok().filter(|_| !number.contains(['.', ':']))
     }
 
-    /// Parses a line of corosync-qdevice. It may lack a program name, because the daemon doesn't print any in the foreground.
+    /// Parses a line of corosync-qdevice. It may lack a program name, because the daemon doesn't
+    /// print any in the foreground.
     fn of_device(line: &Line<'_>) -> Option<Self> {
         if line.program != "corosync-qdevice" && !(line.program.is_empty() && line.at.is_some()) {
             return None;
@@ -702,7 +711,8 @@ impl LogEvent {
         }
         let text = || line.text.to_owned();
         match line.program {
-            // corosync exits without another line, because its log isn't open yet. So the exit is added here.
+            // corosync exits without another line, because its log isn't open yet. So the exit is
+            // added here.
             "corosync" if REFUSED.is_match(line.text) => {
                 vec![Self::Error(text()), Self::Ended(Some(REFUSED_STATUS))]
             }

@@ -1,5 +1,5 @@
-//! The evidence that `ringwright explain -v` prints below its answer: what the files show, each fact with its file and line, and which
-//! causes these facts rule out.
+//! The evidence that `ringwright explain -v` prints below its answer: what the files show, each
+//! fact with its file and line, and which causes these facts rule out.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -74,7 +74,8 @@ impl Facts {
         }
     }
 
-    /// Returns the facts with their times, those of all logs in order. Facts without a time come last.
+    /// Returns the facts with their times, those of all logs in order. Facts without a time come
+    /// last.
     pub fn timeline(&self) -> Vec<(String, &Fact)> {
         let mut all: Vec<&Fact> = self.seen.iter().collect();
         let seconds = |fact: &Fact| fact.at.map_or(f64::MAX, |at| at.0);
@@ -306,7 +307,8 @@ fn ruled_out(case: &Case, outage: &Outage) -> Vec<(Place, String)> {
     all
 }
 
-/// Returns the causes that are ruled out if a lost node's own log reports the loss of the others, which shows that it kept running.
+/// Returns the causes that are ruled out if a lost node's own log reports the loss of the others,
+/// which shows that it kept running.
 fn ruled_out_by_survival(case: &Case, host: &HostEvidence) -> Vec<(Place, String)> {
     let loss = losses(host).pop();
     let Some(loss) = loss.filter(|loss| !loss.orderly && case.is_recent(loss.entry.at, 20.0))

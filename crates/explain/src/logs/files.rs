@@ -1,7 +1,8 @@
-//! Opens the paths that the user gives: files, directories, standard input, and compressed files and tar archives of any size.
+//! Opens the paths that the user gives: files, directories, standard input, and compressed files
+//! and tar archives of any size.
 //!
-//! Each text is passed on to the module `input`, and corosync.conf files are returned to the caller. The files are untrusted, so the depth
-//! and the size of what is unpacked are limited.
+//! Each text is passed on to the module `input`, and corosync.conf files are returned to the
+//! caller. The files are untrusted, so the depth and the size of what is unpacked are limited.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -17,18 +18,20 @@ use super::input::Input;
 use super::untrusted::{Budget, printable};
 use super::{paste, stream};
 
-/// A file smaller than this many bytes is read into memory as a whole. Only such a file is repaired if it was pasted into a mail, or
-/// searched for a corosync.conf.
+/// A file smaller than this many bytes is read into memory as a whole. Only such a file is repaired
+/// if it was pasted into a mail, or searched for a corosync.conf.
 const WHOLE_MAX: u64 = 1 << 20;
 
-/// The limit against decompression bombs: a file may unpack to the first number of bytes, plus the second number times its own size. Real
-/// logs shrink to a hundredth at best.
+/// The limit against decompression bombs: a file may unpack to the first number of bytes, plus the
+/// second number times its own size. Real logs shrink to a hundredth at best.
 const UNPACKED_MAX: (u64, u64) = (1 << 30, 200);
 
-/// The maximum number of nested layers of compression and archives, as in `report.tar.gz/messages.1.gz`.
+/// The maximum number of nested layers of compression and archives, as in
+/// `report.tar.gz/messages.1.gz`.
 const LAYERS_MAX: usize = 4;
 
-/// The most bytes of headers before one file of a tar archive. The library keeps long names and extended headers in memory.
+/// The most bytes of headers before one file of a tar archive. The library keeps long names and
+/// extended headers in memory.
 const HEADERS_MAX: u64 = 64 << 10;
 
 /// Memory for unpacking xz, in KiB: enough for `xz -9`.
@@ -52,7 +55,8 @@ const REFUSED: [(&[u8], &str); 3] = [
 pub(crate) enum Configuration {
     /// A file on disk, which the caller reads itself.
     Path(PathBuf),
-    /// The content of a file from an archive, from standard input or from within another text, with a path for display.
+    /// The content of a file from an archive, from standard input or from within another text, with
+    /// a path for display.
     Content(PathBuf, Vec<u8>),
 }
 
@@ -63,7 +67,8 @@ impl Configuration {
         }
     }
 
-    /// Returns false for copies such as `corosync.conf.bak`, and for files of other programs: named.conf has `logging {`, too.
+    /// Returns false for copies such as `corosync.conf.bak`, and for files of other programs:
+    /// named.conf has `logging {`, too.
     fn is_in_use(&self) -> bool {
         let path = self.path();
         let has_totem = |bytes: &[u8]| String::from_utf8_lossy(bytes).contains("totem");
@@ -90,7 +95,8 @@ struct BudgetedReader<R> {
     inner: R,
     /// The allowance that all layers of one file share.
     allowance: UnpackBudget,
-    /// True for the file itself, whose bytes increase the allowance; false for unpacked data, whose bytes use it up.
+    /// True for the file itself, whose bytes increase the allowance; false for unpacked data, whose
+    /// bytes use it up.
     is_packed: bool,
 }
 
@@ -119,7 +125,8 @@ fn skip(path: &Path, error: &io::Error) {
 }
 
 impl Input {
-    /// Reads a file, a directory with its contents, or a tar archive. Returns the corosync.conf files among them.
+    /// Reads a file, a directory with its contents, or a tar archive. Returns the corosync.conf
+    /// files among them.
     pub(crate) fn read(&mut self, path: &Path) -> io::Result<Vec<Configuration>> {
         let found = if path == Path::new("-") {
             self.open(Path::new(STDIN), io::stdin().lock(), None)
@@ -135,7 +142,8 @@ impl Input {
         found
     }
 
-    /// Reads a text or an archive from memory, as if it were the file `path`. Returns the corosync.conf files in it. The fuzzers use this.
+    /// Reads a text or an archive from memory, as if it were the file `path`. Returns the
+    /// corosync.conf files in it. The fuzzers use this.
     pub fn read_bytes(
         &mut self,
         path: &Path,
@@ -150,7 +158,8 @@ impl Input {
         Ok(found.into_iter().filter_map(content).collect())
     }
 
-    /// Reads a file or, recursively, a directory. `seen` has the paths that were already read, so that symbolic links can't cause a loop.
+    /// Reads a file or, recursively, a directory. `seen` has the paths that were already read, so
+    /// that symbolic links can't cause a loop.
     fn walk(
         &mut self,
         path: &Path,
@@ -158,7 +167,8 @@ impl Input {
     ) -> io::Result<Vec<Configuration>> {
         let (metadata, is_inside) = (fs::metadata(path)?, !seen.is_empty());
         if !metadata.is_file() && !metadata.is_dir() {
-            // A pipe that the user has named is read. A pipe that was only found in a directory might never end.
+            // A pipe that the user has named is read. A pipe that was only found in a directory
+            // might never end.
             return if is_inside {
                 Err(io::Error::other("it is not a regular file"))
             } else {
@@ -219,8 +229,8 @@ impl Input {
         found
     }
 
-    /// Detects the format of `content`, and unpacks or parses it. `depth` counts the layers of packing around it; at 0, it is the file at
-    /// `path` itself.
+    /// Detects the format of `content`, and unpacks or parses it. `depth` counts the layers of
+    /// packing around it; at 0, it is the file at `path` itself.
     fn read_any_format(
         &mut self,
         path: &Path,
@@ -264,7 +274,8 @@ impl Input {
                         .collect());
                 }
                 _ => {
-                    // An error only causes a warning, because everything before it has been read and is still useful.
+                    // An error only causes a warning, because everything before it has been read
+                    // and is still useful.
                     if let Err(error) = stream::read(self.reader(path.to_owned()), &head, all) {
                         anstream::eprintln!(
                             "{}",
@@ -303,7 +314,8 @@ impl Input {
         self.budget
             .spend(Budget::HOST + text.len() + Budget::SECTION * text.lines().count() / 2);
         let Some((configuration, rest)) = paste::configuration(&text) else {
-            // A file on disk is returned by its path, so that the caller can also read files beside it, such as the key.
+            // A file on disk is returned by its path, so that the caller can also read files beside
+            // it, such as the key.
             return Some(if is_on_disk {
                 Configuration::Path(path)
             } else {

@@ -1,7 +1,8 @@
-//! Reads the output of `iptables-save` and `nft list ruleset`, and finds out whether the rules drop the cluster's packets.
+//! Reads the output of `iptables-save` and `nft list ruleset`, and finds out whether the rules drop
+//! the cluster's packets.
 //!
-//! Both languages have many more matches than this module knows. It therefore only reports a drop if no rule that it doesn't understand
-//! could have accepted the packet before.
+//! Both languages have many more matches than this module knows. It therefore only reports a drop
+//! if no rule that it doesn't understand could have accepted the packet before.
 
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -11,7 +12,8 @@ use regex::Regex;
 use super::line::Place;
 use super::tools::pattern;
 
-/// The maximum number of rules that are tried for one packet. Chains that jump to each other would otherwise never end.
+/// The maximum number of rules that are tried for one packet. Chains that jump to each other would
+/// otherwise never end.
 const STEPS_MAX: usize = 20_000;
 
 /// The maximum number of nested jumps; the kernel allows 16.
@@ -30,8 +32,9 @@ pub struct Packet<'a> {
     pub is_incoming: bool,
     /// The interface through which the packet enters or leaves, if it is known.
     pub interface: Option<&'a str>,
-    /// True if both nodes send from the port on which they listen, as knet does. Connection tracking then takes each node's packets for
-    /// replies to the other's. With `udp` and `udpu`, every packet is a new connection from an arbitrary port.
+    /// True if both nodes send from the port on which they listen, as knet does. Connection
+    /// tracking then takes each node's packets for replies to the other's. With `udp` and `udpu`,
+    /// every packet is a new connection from an arbitrary port.
     pub is_symmetric: bool,
     /// The length of the IP packet in bytes.
     pub length: u32,
@@ -124,7 +127,8 @@ impl Condition {
     }
 }
 
-/// Returns whether an address is in a network such as `192.0.2.0/24`; `None` if the text is no network.
+/// Returns whether an address is in a network such as `192.0.2.0/24`; `None` if the text is no
+/// network.
 fn is_in_network(address: IpAddr, network: &str) -> Option<bool> {
     let (base, length) = network.split_once('/').unwrap_or((network, "128"));
     let (difference, bits) = match (address, base.parse().ok()?) {
@@ -142,7 +146,8 @@ fn is_in_network(address: IpAddr, network: &str) -> Option<bool> {
     )
 }
 
-/// Returns whether a number is in a range such as `5405`, `5404:5412` or `5404-5412`; `None` if the text is no range.
+/// Returns whether a number is in a range such as `5405`, `5404:5412` or `5404-5412`; `None` if the
+/// text is no range.
 fn is_in_range(number: u32, range: &str) -> Option<bool> {
     let (first, last) = range.split_once([':', '-']).unwrap_or((range, range));
     Some((first.parse().ok()?..=last.parse().ok()?).contains(&number))
@@ -151,7 +156,8 @@ fn is_in_range(number: u32, range: &str) -> Option<bool> {
 /// What a rule does with the packets that meet its conditions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Action {
-    /// The packet passes. Actions that this module doesn't know count as this, so that they never lead to a report.
+    /// The packet passes. Actions that this module doesn't know count as this, so that they never
+    /// lead to a report.
     Accept,
     /// The packet is dropped or rejected.
     Drop,
@@ -183,7 +189,8 @@ struct Rule {
 struct Chain {
     /// Its name.
     name: String,
-    /// True if the kernel calls it for incoming packets, false if for outgoing packets, and `None` if only other chains call it.
+    /// True if the kernel calls it for incoming packets, false if for outgoing packets, and `None`
+    /// if only other chains call it.
     hook_is_incoming: Option<bool>,
     /// The line with the chain's policy, if that is to drop.
     drops: Option<Place>,
@@ -337,7 +344,8 @@ impl Firewall {
                 name: (*name).to_owned(),
                 ..Chain::default()
             }),
-            // The lines of a set must not become rules of the chain before it, so they get a chain that nothing calls.
+            // The lines of a set must not become rules of the chain before it, so they get a chain
+            // that nothing calls.
             (["set" | "map" | "flowtable", ..], _) => table.chains.push(Chain::default()),
             (["type", kind, "hook", hook, ..], Some(chain)) => {
                 chain.hook_is_incoming = is_incoming_hook(hook).filter(|_| *kind != "nat");
@@ -349,7 +357,8 @@ impl Firewall {
     }
 }
 
-/// Returns the direction of the packets that a hook sees; `None` for forwarded packets and for names that are no hooks.
+/// Returns the direction of the packets that a hook sees; `None` for forwarded packets and for
+/// names that are no hooks.
 fn is_incoming_hook(hook: &str) -> Option<bool> {
     match hook {
         "prerouting" | "input" => Some(true),
@@ -489,7 +498,8 @@ fn nft_rule(mut words: &[&str], place: Place) -> Rule {
             [_, rest @ ..] => (Field::Unknown, rest),
         };
         let (condition, rest) = match rest {
-            // The number of words that belong to an unknown expression isn't known, so they are skipped one by one.
+            // The number of words that belong to an unknown expression isn't known, so they are
+            // skipped one by one.
             _ if field == Field::Unknown => (Condition::new(field, "", false), rest),
             ["!=", values, rest @ ..] => (Condition::new(field, values, true), rest),
             [values, rest @ ..] => (Condition::new(field, values, false), rest),
@@ -504,7 +514,8 @@ fn nft_rule(mut words: &[&str], place: Place) -> Rule {
 mod tests {
     use super::*;
 
-    /// Returns the line that drops a packet from 192.0.2.2 to 192.0.2.1 on eth0, with knet and with udpu. Lines count from 1.
+    /// Returns the line that drops a packet from 192.0.2.2 to 192.0.2.1 on eth0, with knet and with
+    /// udpu. Lines count from 1.
     fn dropping_lines(rules: &str) -> [Option<usize>; 2] {
         let mut firewall = Firewall::default();
         for (line, text) in (1..).zip(rules.split('|')) {

@@ -1,7 +1,7 @@
 //! Groups the parsed logs and tool outputs by the host that they came from.
 //!
-//! Users' files rarely say that clearly, so [`hosts`] infers it from syslog prefixes, shell prompts, file names and node ids. It also
-//! corrects clocks that differ between the hosts.
+//! Users' files rarely say that clearly, so [`hosts`] infers it from syslog prefixes, shell
+//! prompts, file names and node ids. It also corrects clocks that differ between the hosts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -43,7 +43,8 @@ pub struct HostEvidence {
     pub no_pacemaker: Option<Place>,
     /// The state of the machine and its network.
     pub state: HostState,
-    /// The host's own corosync.conf, as an index into [`Case::files`](crate::logs::case::Case::files).
+    /// The host's own corosync.conf, as an index into
+    /// [`Case::files`](crate::logs::case::Case::files).
     pub config: Option<usize>,
 }
 
@@ -59,7 +60,8 @@ impl HostEvidence {
             }
             Content::Links(links) => {
                 self.id = self.id.or(links.node);
-                // An empty output of `cfgtool -n` must not hide an earlier one of `cfgtool -s`, which says more.
+                // An empty output of `cfgtool -n` must not hide an earlier one of `cfgtool -s`,
+                // which says more.
                 if !links.is_empty() || self.links.is_empty() {
                     self.links.push((place, links));
                 }
@@ -91,13 +93,14 @@ impl HostEvidence {
         self.no_pacemaker = self.no_pacemaker.or(other.no_pacemaker);
     }
 
-    /// Sorts everything by time, because a log may be split into several files, and outputs may be from before and after a fault.
+    /// Sorts everything by time, because a log may be split into several files, and outputs may be
+    /// from before and after a fault.
     fn sort(&mut self) {
         let at = |at: Option<Moment>| at.unwrap_or_default().0;
         if self.log.iter().all(|entry| entry.at.is_some()) {
             self.log = merge::sorted_without_duplicates(std::mem::take(&mut self.log));
-            // The journal may hold each message twice, so immediate repetitions are dropped. Only retransmission requests really repeat
-            // that fast.
+            // The journal may hold each message twice, so immediate repetitions are dropped. Only
+            // retransmission requests really repeat that fast.
             self.log.dedup_by(|one, other| {
                 let is_request = matches!(one.event, LogEvent::Retransmits(_));
                 !is_request && one.event == other.event && at(one.at) - at(other.at) < 0.001
@@ -135,8 +138,8 @@ impl HostEvidence {
         }
     }
 
-    /// Returns true if the two logs give different own addresses. They are then two machines, even if they are misconfigured with the same
-    /// node id.
+    /// Returns true if the two logs give different own addresses. They are then two machines, even
+    /// if they are misconfigured with the same node id.
     fn is_elsewhere(&self, other: &Self) -> bool {
         let address = |host: &Self| {
             host.log.iter().rev().find_map(|entry| match &entry.event {
@@ -198,7 +201,8 @@ impl HostEvidence {
     }
 }
 
-/// Takes all sections out of `input`, and groups them by host. `names` has the known names of nodes, by id.
+/// Takes all sections out of `input`, and groups them by host. `names` has the known names of
+/// nodes, by id.
 pub fn hosts(input: &mut Input, names: &BTreeMap<u32, String>) -> Vec<HostEvidence> {
     let mut known: BTreeSet<String> = names.values().cloned().collect();
     known.extend(
@@ -291,7 +295,8 @@ fn find_stopped_pacemakers(hosts: &mut [HostEvidence]) {
     }
 }
 
-/// Gives a host the state that its commands have shown, and the id of its node if `ringwright collect` has named that node.
+/// Gives a host the state that its commands have shown, and the id of its node if
+/// `ringwright collect` has named that node.
 fn add_state(host: &mut HostEvidence, input: &mut Input, names: &BTreeMap<u32, String>) {
     if let Some(name) = &host.name {
         host.state = input.states.remove(name).unwrap_or_default();
@@ -300,7 +305,8 @@ fn add_state(host: &mut HostEvidence, input: &mut Input, names: &BTreeMap<u32, S
             .find(|(_, listed)| *listed == name && input.collected.contains(name));
         host.id = host.id.or(listed.map(|(id, _)| *id));
     }
-    // The list of processes is better evidence than the tools. They also fail if /dev/shm is full, or for a user without rights.
+    // The list of processes is better evidence than the tools. They also fail if /dev/shm is full,
+    // or for a user without rights.
     if host.state.processes.is_some() {
         host.no_daemon = host
             .no_daemon
@@ -309,7 +315,8 @@ fn add_state(host: &mut HostEvidence, input: &mut Input, names: &BTreeMap<u32, S
     }
 }
 
-/// Corrects clocks and time zones that differ between hosts, by comparing the times at which they logged the same rings.
+/// Corrects clocks and time zones that differ between hosts, by comparing the times at which they
+/// logged the same rings.
 fn align_clocks(hosts: &mut [HostEvidence]) {
     let mut known = merge::RingTimes::default();
     let mut left: Vec<&mut HostEvidence> = hosts.iter_mut().collect();
@@ -323,7 +330,8 @@ fn align_clocks(hosts: &mut [HostEvidence]) {
     }
 }
 
-/// Returns true if a host's log mentions the node `id` as a peer, which shows that the log isn't that node's own.
+/// Returns true if a host's log mentions the node `id` as a peer, which shows that the log isn't
+/// that node's own.
 fn names_as_peer(host: &HostEvidence, id: u32) -> bool {
     // A daemon that stops lists itself among the nodes that have left.
     let stops = host.has_event(|it| *it == LogEvent::Stopped);
@@ -334,14 +342,16 @@ fn names_as_peer(host: &HostEvidence, id: u32) -> bool {
     })
 }
 
-/// Returns the host's name according to the section itself: from its prefix or prompt, or from its node id.
+/// Returns the host's name according to the section itself: from its prefix or prompt, or from its
+/// node id.
 fn host_name(section: &Section, names: &BTreeMap<u32, String>) -> Option<String> {
     let of_id = || names.get(&own_id(section)?).cloned();
     section.host.clone().or_else(of_id)
 }
 
-/// Returns the host that a path names, as in `n1.log`, `n1-qdevice.log` or `crm_report/n1/corosync.log`. A name that isn't `known` is only
-/// guessed if the file is one of several without a host.
+/// Returns the host that a path names, as in `n1.log`, `n1-qdevice.log` or
+/// `crm_report/n1/corosync.log`. A name that isn't `known` is only guessed if the file is one of
+/// several without a host.
 pub fn of_path(path: &Path, known: &BTreeSet<String>, is_one_of_several: bool) -> Option<String> {
     let parts: Vec<&str> = path.iter().rev().filter_map(|part| part.to_str()).collect();
     let is_it = |part: &str, name: &str| {

@@ -1,6 +1,8 @@
-//! Splits logs that cover weeks or months into separate incidents, so that an old fault isn't taken for the cause of today's.
+//! Splits logs that cover weeks or months into separate incidents, so that an old fault isn't taken
+//! for the cause of today's.
 //!
-//! [`split`] finds the incidents, [`choose`] picks the one to explain, and [`Case::during`] reduces a case to it.
+//! [`split`] finds the incidents, [`choose`] picks the one to explain, and [`Case::during`] reduces
+//! a case to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,15 +28,18 @@ const LEAD: f64 = 120.0;
 /// A link that comes back up within this many seconds only counts as [`Severity::Slight`].
 const BLINK: f64 = 5.0;
 
-/// For this many seconds, an incident with the loss of a node is preferred to later slight incidents.
+/// For this many seconds, an incident with the loss of a node is preferred to later slight
+/// incidents.
 const RECENT: f64 = 86_400.0;
 
-/// If a ring of all nodes has no problem for this many seconds, the faults before it count as mended.
+/// If a ring of all nodes has no problem for this many seconds, the faults before it count as
+/// mended.
 const MENDED: f64 = 10.0;
 
 /// The nodes log a new ring, and what has led to it, within this many seconds.
 const SETTLING: f64 = 1.0;
-/// A link that goes down within this many seconds of a node's loss is taken to be a part of that loss.
+/// A link that goes down within this many seconds of a node's loss is taken to be a part of that
+/// loss.
 const LINK_TO_LOSS: f64 = 60.0;
 
 /// This many slight events together make an incident serious.
@@ -66,9 +71,11 @@ pub struct Incident {
     weight: usize,
     /// True if a node was lost, or started abnormally.
     is_grave: bool,
-    /// The range of times, in seconds, whose log lines belong to this incident. It includes the quiet time around it.
+    /// The range of times, in seconds, whose log lines belong to this incident. It includes the
+    /// quiet time around it.
     span: (f64, f64),
-    /// True if the ring is whole, so that a link which failed before `span` is what has to be explained.
+    /// True if the ring is whole, so that a link which failed before `span` is what has to be
+    /// explained.
     is_about_links: bool,
     /// True if the ring and its links work now, so that no fault before `span` matters.
     is_ring_intact: bool,
@@ -95,16 +102,18 @@ impl Incident {
         self.span.1 = later.span.0;
     }
 
-    /// Returns true if a line with this time belongs to the incident. Lines without a time always do.
+    /// Returns true if a line with this time belongs to the incident. Lines without a time always
+    /// do.
     fn contains_time(&self, at: Option<Moment>) -> bool {
         at.is_none_or(|at| (self.span.0..self.span.1).contains(&at.0))
     }
 }
 
-/// Returns the time and severity of each notable line of a log, the latest first. `is_alone` means that the cluster has a single node.
+/// Returns the time and severity of each notable line of a log, the latest first. `is_alone` means
+/// that the cluster has a single node.
 fn notable_lines(host: &HostEvidence, is_alone: bool) -> Vec<(Moment, Severity)> {
-    // The log is read backwards, so that a start knows whether the daemon later found other nodes, and a link that goes down knows when it
-    // came back.
+    // The log is read backwards, so that a start knows whether the daemon later found other nodes,
+    // and a link that goes down knows when it came back.
     let (mut marks, mut back, mut has_company) = (Vec::new(), BTreeMap::new(), is_alone);
     for (index, entry) in host.log.iter().enumerate().rev() {
         let mark = match &entry.event {
@@ -216,8 +225,9 @@ pub fn split(case: &Case) -> Vec<Incident> {
     all
 }
 
-/// Returns the index of the incident to explain: the one nearest to the `asked` time, or else the latest. If the latest is slight and a
-/// node was lost shortly before it, that loss is chosen instead.
+/// Returns the index of the incident to explain: the one nearest to the `asked` time, or else the
+/// latest. If the latest is slight and a node was lost shortly before it, that loss is chosen
+/// instead.
 pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
     let troubles = || {
         all.iter()
@@ -241,8 +251,9 @@ pub fn choose(all: &[Incident], asked: Option<RequestedTime>) -> Option<usize> {
     )
 }
 
-/// For a ring that lacks nodes or links now, returns the index of the incident in which it lost them. Also returns the period that can
-/// explain the loss: it leaves out the faults that were mended before, and lasts until now. Returns `None` if no log shows a whole ring.
+/// For a ring that lacks nodes or links now, returns the index of the incident in which it lost
+/// them. Also returns the period that can explain the loss: it leaves out the faults that were
+/// mended before, and lasts until now. Returns `None` if no log shows a whole ring.
 ///
 /// `is_ring_intact` means that only the votes, fencing or resources are out of order. The period
 /// then begins when the ring's last fault was mended.
@@ -295,7 +306,8 @@ pub fn lasting_loss(
         first_after(&troubles, **ring + SETTLING).is_none_or(|next| next >= **ring + MENDED)
             && first_after(&losses, **ring).is_none_or(|next| next >= **ring + MENDED)
     };
-    // Without an earlier fault there is nothing to leave out, and the daemons' first lines are useful.
+    // Without an earlier fault there is nothing to leave out, and the daemons' first lines are
+    // useful.
     if let Some(ring) = whole.iter().rfind(is_calm)
         && first_after(&troubles, incident.span.0).is_some_and(|it| it <= *ring)
     {
@@ -308,8 +320,9 @@ pub fn lasting_loss(
     Some((index, incident))
 }
 
-/// Returns the lines about links that failed without the loss of their node, and haven't come up since. When a lost node returns, libknet
-/// doesn't always log that its links are up, so a link that failed with its node says nothing about the present.
+/// Returns the lines about links that failed without the loss of their node, and haven't come up
+/// since. When a lost node returns, libknet doesn't always log that its links are up, so a link
+/// that failed with its node says nothing about the present.
 fn links_left_down(host: &HostEvidence) -> Vec<&Entry> {
     let (mut down, mut members, mut changed) = (BTreeMap::new(), None, None);
     let is_near = |one: Option<Moment>, other| {
@@ -337,7 +350,8 @@ fn links_left_down(host: &HostEvidence) -> Vec<&Entry> {
     down.into_values().collect()
 }
 
-/// Returns when the first daemon started again, if all daemons of several hosts were stopped at one time, and have all started since.
+/// Returns when the first daemon started again, if all daemons of several hosts were stopped at one
+/// time, and have all started since.
 fn cold_start(case: &Case) -> Option<Moment> {
     let (mut last_stop, mut first_start) = (f64::MIN, f64::MAX);
     for host in case.hosts.iter().filter(|it| !it.log.is_empty()) {
@@ -356,8 +370,8 @@ fn cold_start(case: &Case) -> Option<Moment> {
     (case.hosts.len() > 1 && last_stop < first_start).then_some(Moment(first_start))
 }
 
-/// Returns the events from before an incident that still describe the state during it: the last members, quorum and addresses of the
-/// running daemon.
+/// Returns the events from before an incident that still describe the state during it: the last
+/// members, quorum and addresses of the running daemon.
 fn carried_over_state(before: &[Entry]) -> Vec<Entry> {
     let mut kept: Vec<Entry> = Vec::new();
     let mut kinds = BTreeSet::new();
@@ -388,11 +402,12 @@ impl Case {
         host.no_daemon.is_some() && largest.is_some_and(|len| len + 1 == self.nodes.len())
     }
 
-    /// Returns the case reduced to one incident. The outputs of tools are only kept if it is the `current` incident, because they show the
-    /// present state.
+    /// Returns the case reduced to one incident. The outputs of tools are only kept if it is the
+    /// `current` incident, because they show the present state.
     #[must_use]
     pub fn during(&self, incident: &Incident, current: bool) -> Self {
-        // Without a common ring, the clocks of two hosts can't be compared. Such a host contributes its own latest incident.
+        // Without a common ring, the clocks of two hosts can't be compared. Such a host contributes
+        // its own latest incident.
         let mut rings = RingTimes::default();
         let is_there =
             |host: &&HostEvidence| host.log.iter().any(|it| incident.contains_time(it.at));
@@ -448,7 +463,8 @@ impl Case {
                 }
             }
         };
-        // Faults from the hour before are kept: a fault that was also logged then, without consequences, is weaker evidence.
+        // Faults from the hour before are kept: a fault that was also logged then, without
+        // consequences, is weaker evidence.
         let hour = incident.span.0 - 3600.0..incident.span.0;
         let is_before = |it: &Note| {
             !incident.is_ring_intact

@@ -1,7 +1,8 @@
 //! Splits a text into sections, and recognises what each one is: a log, or the output of a tool.
 //!
-//! Users often paste several of these into one file, with shell prompts in between. The `Reader` goes through a file line by line, and
-//! collects the results in an [`Input`], which the module `host` then groups by host.
+//! Users often paste several of these into one file, with shell prompts in between. The `Reader`
+//! goes through a file line by line, and collects the results in an [`Input`], which the module
+//! `host` then groups by host.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -21,10 +22,12 @@ use super::time::Moment;
 use super::tools::{self, Daemon, Links, Quorum, Resources};
 use super::untrusted::{Budget, printable, safe_name};
 
-/// The maximum number of events that are kept. Beyond it, half of them are dropped, beginning with the oldest of the current file.
+/// The maximum number of events that are kept. Beyond it, half of them are dropped, beginning with
+/// the oldest of the current file.
 const ENTRIES_MAX: usize = 400_000;
 
-/// A text with at most this many lines is assumed to be an excerpt that the user has picked, so any warning in it matters.
+/// A text with at most this many lines is assumed to be an excerpt that the user has picked, so any
+/// warning in it matters.
 const CHOSEN_MAX: usize = 60;
 
 /// The maximum number of copies that are made for a `message repeated N times` line of syslog.
@@ -90,7 +93,8 @@ pub struct Section {
 /// Everything that was read.
 #[derive(Debug, Default)]
 pub struct Input {
-    /// The paths of all files, for display. The path of a file in an archive begins with the archive's.
+    /// The paths of all files, for display. The path of a file in an archive begins with the
+    /// archive's.
     pub files: Vec<PathBuf>,
     /// The sections of all files, in the order in which they were read.
     pub sections: Vec<Section>,
@@ -186,7 +190,8 @@ fn weight(event: &LogEvent) -> usize {
     1 + bytes / 128
 }
 
-/// Removes the start of a second daemon that exited because another one was running. The running daemon's state still applies.
+/// Removes the start of a second daemon that exited because another one was running. The running
+/// daemon's state still applies.
 fn drop_last_start(entries: &mut Vec<Entry>, refused: Option<Moment>) {
     let is_it = |entry: &Entry| {
         let took = refused.zip(entry.at).map(|(refused, at)| refused.since(at));
@@ -219,7 +224,8 @@ pub(crate) struct Reader<'a> {
     host: Option<String>,
     /// The command at the last prompt.
     command: Option<String>,
-    /// True if `ringwright collect` has written the file. All its lines are then about `host`, whatever name they have.
+    /// True if `ringwright collect` has written the file. All its lines are then about `host`,
+    /// whatever name they have.
     is_collected: bool,
     /// True if the file has had an event of the ring, so that it is known to be about a cluster.
     has_events: bool,
@@ -229,7 +235,8 @@ pub(crate) struct Reader<'a> {
     cut: Option<usize>,
     /// Parses the head of `systemctl status`.
     service: Service,
-    /// How the service ended, according to `systemctl status`. It is kept until the next log message, which names the host.
+    /// How the service ended, according to `systemctl status`. It is kept until the next log
+    /// message, which names the host.
     ended: Option<(Place, Option<Moment>, LogEvent)>,
 }
 
@@ -254,8 +261,8 @@ impl Reader<'_> {
     /// Ends the file.
     pub(crate) fn finish(mut self) {
         self.add_end(None);
-        // A small text with the newest line first is reversed before it is parsed. A large log is streamed, so its events are reversed
-        // here.
+        // A small text with the newest line first is reversed before it is parsed. A large log is
+        // streamed, so its events are reversed here.
         for section in &mut self.input.sections[self.first..] {
             if let Content::Log(entries) = &mut section.content
                 && entries.len() > CHOSEN_MAX
@@ -344,7 +351,8 @@ impl Reader<'_> {
         } else if Links::is_start(line) && !in_links {
             self.start(place, Content::Links(Links::default()));
         } else if let Some(links) = Links::of_part(line)
-            // The first link begins the next output, if the outputs of several nodes were pasted without their headings.
+            // The first link begins the next output, if the outputs of several nodes were pasted
+            // without their headings.
             && !matches!(self.continuable_section(), Some(Content::Links(open)) if open.works.is_empty() || !line.starts_with("LINK ID 0"))
         {
             self.start(place, Content::Links(links));
@@ -366,8 +374,8 @@ impl Reader<'_> {
         self.input.budget.spend_on(line);
     }
 
-    /// Handles a line that says where the following lines are from: a prompt, or a remark of `ringwright collect`. Returns false for
-    /// any other line.
+    /// Handles a line that says where the following lines are from: a prompt, or a remark of
+    /// `ringwright collect`. Returns false for any other line.
     fn read_origin(&mut self, place: Place, line: &str) -> bool {
         if let Some(node) = line
             .strip_prefix(COLLECTED_FROM)
@@ -410,7 +418,8 @@ impl Reader<'_> {
         true
     }
 
-    /// Handles a line that makes sense by itself: a setting, a hardware address or a log message. Returns false if it is none of these.
+    /// Handles a line that makes sense by itself: a setting, a hardware address or a log message.
+    /// Returns false if it is none of these.
     fn one_line(&mut self, place: Place, line: &str) -> bool {
         if let Some((key, value)) = tools::parse_cmap_line(line) {
             self.input.budget.spend_on(line);
@@ -456,7 +465,8 @@ impl Reader<'_> {
             .any(|it| !matches!(it, LogEvent::Error(_) | LogEvent::Message(_)));
         self.has_events |= is_event;
         let is_log = is_event || parsed.at.is_some() || !parsed.program.is_empty();
-        // Lines inside a tool's output can contain words like "failed", and must not be noted as warnings unless they have a level.
+        // Lines inside a tool's output can contain words like "failed", and must not be noted as
+        // warnings unless they have a level.
         if is_log
             || parsed.is_warning
             || !self.is_open
@@ -514,7 +524,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Corrects the event of a truncated line, whose lists of nodes may be incomplete. Returns `None` if nothing reliable is left.
+    /// Corrects the event of a truncated line, whose lists of nodes may be incomplete. Returns
+    /// `None` if nothing reliable is left.
     fn correct_truncated(&mut self, event: LogEvent) -> Option<LogEvent> {
         match event {
             LogEvent::Ring { id, .. } => self.cut_ring(id),
@@ -524,7 +535,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Reconstructs a ring whose line was truncated. Since corosync 3.1, the two lists of members before it show who joined and left.
+    /// Reconstructs a ring whose line was truncated. Since corosync 3.1, the two lists of members
+    /// before it show who joined and left.
     fn cut_ring(&mut self, id: String) -> Option<LogEvent> {
         let Some(Content::Log(entries)) = self.continuable_section() else {
             return None;
@@ -603,7 +615,8 @@ impl Reader<'_> {
     }
 }
 
-/// Parses a prompt with a known command, such as `root@n1:~# pcs status`. Returns the host's name, if it has one, and the command.
+/// Parses a prompt with a known command, such as `root@n1:~# pcs status`. Returns the host's name,
+/// if it has one, and the command.
 fn parse_prompt(line: &str) -> Option<(Option<&str>, &str)> {
     static PROMPT: LazyLock<Regex> = LazyLock::new(|| {
         let commands = "corosync-|ringwright |pvecm|crm|pcs|ip |ip6?tables|nft |ping |getent |df |journalctl|cat |grep |tail |systemctl ";

@@ -1,17 +1,22 @@
-//! The dictionary of log messages: what each means, whether it is harmless, and which command to run next.
+//! The dictionary of log messages: what each means, whether it is harmless, and which command to
+//! run next.
 //!
-//! The entries are in the files of the directory `known`. [`KnownMessage::matching`] looks a line up, and the module `notes` keeps the
-//! results. In these files, a paragraph that begins with `#` is a comment, and every other paragraph is an entry with these lines:
+//! The entries are in the files of the directory `known`. [`KnownMessage::matching`] looks a line
+//! up, and the module `notes` keeps the results. In these files, a paragraph that begins with `#`
+//! is a comment, and every other paragraph is an entry with these lines:
 //!
-//! 1. The [`Role`], in lower case, and a regular expression. It must not depend on the line's prefix, which users often leave out.
-//! 2. Any number of lines with further alternatives. An alternative after `|` always counts. An alternative after `?` only counts if the
-//!    line [sounds like a failure](is_alarming): it names a subject about which the program also logs harmless things.
+//! 1. The [`Role`], in lower case, and a regular expression. It must not depend on the line's
+//!    prefix, which users often leave out.
+//! 2. Any number of lines with further alternatives. An alternative after `|` always counts. An
+//!    alternative after `?` only counts if the line [sounds like a failure](is_alarming): it names
+//!    a subject about which the program also logs harmless things.
 //! 3. An example.
 //! 4. The meaning.
 //! 5. The command to run next, unless the line is harmless or a repair.
 //! 6. The remedy, if the line may be a cause.
 //!
-//! In the last three, `HOST` and `PROGRAM` stand for the writer of the line, and `$1` and `$2` for the groups that have matched.
+//! In the last three, `HOST` and `PROGRAM` stand for the writer of the line, and `$1` and `$2` for
+//! the groups that have matched.
 
 use std::fmt;
 use std::sync::{LazyLock, OnceLock};
@@ -68,7 +73,8 @@ pub struct KnownMessage {
     regex: OnceLock<Regex>,
     /// A line of this kind.
     pub example: &'static str,
-    /// What the line means. [`KnownMessage::fill`] replaces the placeholders in this and the next two texts.
+    /// What the line means. [`KnownMessage::fill`] replaces the placeholders in this and the next
+    /// two texts.
     pub meaning: &'static str,
     /// The command to run next; may be empty.
     pub check: &'static str,
@@ -82,7 +88,8 @@ impl PartialEq for KnownMessage {
     }
 }
 
-// Events are compared by their debug text, so that text must not depend on whether the pattern has been compiled.
+// Events are compared by their debug text, so that text must not depend on whether the pattern has
+// been compiled.
 impl fmt::Debug for KnownMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.meaning.fmt(f)
@@ -91,11 +98,13 @@ impl fmt::Debug for KnownMessage {
 
 /// One file of the dictionary.
 struct Chapter {
-    /// The programs whose lines it explains; empty if its patterns are specific enough for the lines of any program.
+    /// The programs whose lines it explains; empty if its patterns are specific enough for the
+    /// lines of any program.
     programs: &'static [&'static str],
     /// The file's content.
     text: &'static str,
-    /// The entries, and a set with the two patterns of each. They are compiled when they are first needed.
+    /// The entries, and a set with the two patterns of each. They are compiled when they are first
+    /// needed.
     compiled: OnceLock<(Vec<KnownMessage>, RegexSet)>,
 }
 
@@ -214,7 +223,8 @@ impl KnownMessage {
             .find_map(|it| it.matching(line))
     }
 
-    /// Returns true if this kind of line only reports that something has failed, and another line gives the reason.
+    /// Returns true if this kind of line only reports that something has failed, and another line
+    /// gives the reason.
     pub fn refers_to_another_line(&self) -> bool {
         self.meaning.contains("says why") || self.meaning.contains("say why")
     }
@@ -229,8 +239,9 @@ impl KnownMessage {
             .expect("an entry for any status")
     }
 
-    /// Returns the subjects of a matching line, such as an interface, an address or a node, separated by spaces. Only harmless characters
-    /// are kept, so that a subject is safe to paste into a shell command.
+    /// Returns the subjects of a matching line, such as an interface, an address or a node,
+    /// separated by spaces. Only harmless characters are kept, so that a subject is safe to paste
+    /// into a shell command.
     #[expect(
         clippy::missing_panics_doc,
         reason = "the chapter has compiled the same pattern"
@@ -299,7 +310,8 @@ mod tests {
                 "{example}"
             );
             let bare = KnownMessage::matching(line.text, ANY_PROGRAM);
-            // systemd's lines about the network need their prefix, as other programs log the same words.
+            // systemd's lines about the network need their prefix, as other programs log the same
+            // words.
             let needs_prefix = known.pattern.starts_with("systemd");
             assert!(bare == Some(known) || needs_prefix, "{example}: {bare:?}");
             assert_eq!(

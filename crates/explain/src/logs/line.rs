@@ -1,5 +1,5 @@
-//! Splits a log line into its time, host, program and message. It knows the formats of corosync, ringwright, syslog, the journal and
-//! Pacemaker. The module `event` then interprets the message.
+//! Splits a log line into its time, host, program and message. It knows the formats of corosync,
+//! ringwright, syslog, the journal and Pacemaker. The module `event` then interprets the message.
 
 use std::path::Path;
 use std::sync::LazyLock;
@@ -8,7 +8,8 @@ use regex::Regex;
 
 use super::time::Moment;
 
-/// Matches the subsystem tag of a corosync message, such as `[TOTEM ]`, and the source location that may follow it.
+/// Matches the subsystem tag of a corosync message, such as `[TOTEM ]`, and the source location
+/// that may follow it.
 static COROSYNC: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"\[(?:MAIN|SERV|TOTEM|KNET|QUORUM|VOTEQ|CFG|CMAP|SYNC|SYNCV2|CPG|QB|WD|MON|CONFDB|TIMER|IPC|pcmk) *\] ?(?:\w+\.c:\d+ )?")
         .expect("a valid expression")
@@ -19,18 +20,21 @@ static SYSLOG: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(\S+) ([\w./@-]+?)(?:\[\d+\])?: +(.*)$").expect("a valid expression")
 });
 
-/// Pacemaker's detailed log: `host program [pid] (function) level: message`, before 2.0 `[pid] host program: level: function: message`.
+/// Pacemaker's detailed log: `host program [pid] (function) level: message`, before 2.0
+/// `[pid] host program: level: function: message`.
 static PACEMAKER: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(?:\[\d+\] )?(\S+) +([a-z][\w-]+):? *(?:\[\d+\])?(?: \([^)]*\))?\s+(\w+: .*)$")
         .expect("a valid expression")
 });
 
-/// A prefix without a time or without a host: `host program[pid]: message`, or a known program without its process id.
+/// A prefix without a time or without a host: `host program[pid]: message`, or a known program
+/// without its process id.
 static SHORT_PREFIX: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(?:([\w.-]+) )?(?:([\w./@-]+)\[\d+\]|(kernel|systemd|corosync[\w-]*|pacemaker[\w-]*|sbd|pmxcfs)): +(.*)$").expect("a valid expression")
 });
 
-/// A level of warning or worse at the start of a message, as Pacemaker, sbd, pmxcfs and corosync-qdevice write it.
+/// A level of warning or worse at the start of a message, as Pacemaker, sbd, pmxcfs and
+/// corosync-qdevice write it.
 static WARNING_LEVEL: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"^(?:\[\w+\] |[\w/.-]+: +)?(?:emerg|alert|crit|error|warn|warning)(?::|  )")
         .expect("a valid expression")
@@ -77,12 +81,14 @@ pub struct Line<'a> {
     pub is_error: bool,
     /// True if the level is warning or worse.
     pub is_warning: bool,
-    /// True for a message of corosync's `MAIN` subsystem without a level, as syslog writes it. It may be an error.
+    /// True for a message of corosync's `MAIN` subsystem without a level, as syslog writes it. It
+    /// may be an error.
     pub is_plain: bool,
 }
 
 impl<'a> Line<'a> {
-    /// Splits `FILE:` or `FILE:NUMBER:`, which grep puts before a match, from a line with a timestamp. Returns the file and the line.
+    /// Splits `FILE:` or `FILE:NUMBER:`, which grep puts before a match, from a line with a
+    /// timestamp. Returns the file and the line.
     pub(crate) fn split_grep_prefix(line: &str) -> (Option<&Path>, &str) {
         let is_file = |(file, _): &(&str, &str)| file.contains(['.', '/']) && !file.contains(' ');
         let Some((file, rest)) = line.split_once(':').filter(is_file) else {
@@ -149,7 +155,8 @@ impl<'a> Line<'a> {
     fn parse_prefix(&mut self, mut head: &'a str) {
         loop {
             head = head.trim_start();
-            // If corosync writes to standard error under systemd, its own time follows the journal's prefix.
+            // If corosync writes to standard error under systemd, its own time follows the
+            // journal's prefix.
             if head.matches(':').count() >= 2
                 && let Some((at, rest)) = Moment::parse(head)
             {

@@ -1,5 +1,5 @@
-//! Finds the rings in a host's log that have lost members, and whether those members left in order. The module `case` derives the outage
-//! from them.
+//! Finds the rings in a host's log that have lost members, and whether those members left in order.
+//! The module `case` derives the outage from them.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,8 @@ pub struct Loss<'a> {
     pub left: BTreeSet<u32>,
     /// True if they left gracefully, with leave messages.
     pub orderly: bool,
-    /// True if the log is an excerpt without the messages that would show whether they left gracefully.
+    /// True if the log is an excerpt without the messages that would show whether they left
+    /// gracefully.
     pub is_unclear: bool,
     /// True if the same ring also lists them as joined, so that they were only away for a moment.
     pub are_back: bool,
@@ -44,7 +45,8 @@ pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
             }
             LogEvent::Leaves(node) => _ = announced.insert(*node),
             LogEvent::TokenLost => token_lost = true,
-            // A complete log reports a missing leave message explicitly, so a token warning only counts in an excerpt.
+            // A complete log reports a missing leave message explicitly, so a token warning only
+            // counts in an excerpt.
             LogEvent::NoToken(_) => token_lost |= !is_whole,
             LogEvent::Vanished(nodes) => {
                 let is_it =
@@ -82,7 +84,8 @@ pub fn losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     losses
 }
 
-/// Returns the losses in a host's log, without the graceful stops before its last failure. Those stops don't explain the failure.
+/// Returns the losses in a host's log, without the graceful stops before its last failure. Those
+/// stops don't explain the failure.
 pub(crate) fn current_losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     let mut all = losses(host);
     let failure = all
@@ -96,7 +99,8 @@ pub(crate) fn current_losses(host: &HostEvidence) -> Vec<Loss<'_>> {
     all
 }
 
-/// Returns true for a kind of message that shows the log to be unfiltered. Such a log would also report a missing leave message.
+/// Returns true for a kind of message that shows the log to be unfiltered. Such a log would also
+/// report a missing leave message.
 fn shows_departures(event: &LogEvent) -> bool {
     !matches!(
         event,

@@ -1,7 +1,8 @@
 //! Merges logs whose clocks differ, or that contain the same messages.
 //!
-//! All members log a new ring at nearly the same moment, so the ring ids give the offset between two clocks. The module `host` uses that
-//! both across hosts and across the several logs of one host.
+//! All members log a new ring at nearly the same moment, so the ring ids give the offset between
+//! two clocks. The module `host` uses that both across hosts and across the several logs of one
+//! host.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -9,8 +10,8 @@ use std::collections::{BTreeMap, VecDeque};
 use super::event::LogEvent;
 use super::input::Entry;
 
-/// The times of two copies of a message may differ by this many seconds: not every log has fractions of a second, and the journal stamps
-/// a line when it receives it.
+/// The times of two copies of a message may differ by this many seconds: not every log has
+/// fractions of a second, and the journal stamps a line when it receives it.
 const COPY: f64 = 2.0;
 
 /// Clocks that differ by fewer seconds are left alone.
@@ -33,7 +34,8 @@ impl RingTimes {
         self.0.extend(rings);
     }
 
-    /// Returns the seconds by which the clock of a log is behind these times. Returns `None` if the log has none of these rings.
+    /// Returns the seconds by which the clock of a log is behind these times. Returns `None` if the
+    /// log has none of these rings.
     pub(crate) fn offset(&self, log: &[Entry]) -> Option<f64> {
         let mut other = Self::default();
         other.add(log);
@@ -57,7 +59,8 @@ pub(crate) fn shift(log: &mut [Entry], seconds: f64) {
     }
 }
 
-/// Sorts a host's log by time, and drops messages that two of its parts have: the journal and corosync's own log overlap.
+/// Sorts a host's log by time, and drops messages that two of its parts have: the journal and
+/// corosync's own log overlap.
 pub(crate) fn sorted_without_duplicates(log: Vec<Entry>) -> Vec<Entry> {
     let mut parts: Vec<Vec<Entry>> = Vec::new();
     for entry in log {
@@ -86,8 +89,8 @@ pub(crate) fn sorted_without_duplicates(log: Vec<Entry>) -> Vec<Entry> {
     all
 }
 
-/// Joins the parts of a log whose clock was set back in between. Any other part that begins earlier is a copy or an older log, and stays
-/// separate.
+/// Joins the parts of a log whose clock was set back in between. Any other part that begins earlier
+/// is a copy or an older log, and stays separate.
 fn join_across_clock_reset(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
     let mut whole: Vec<Vec<Entry>> = Vec::new();
     for mut part in parts {
@@ -103,7 +106,8 @@ fn join_across_clock_reset(parts: Vec<Vec<Entry>>) -> Vec<Vec<Entry>> {
     whole
 }
 
-/// Returns true if `part` is from the same file as `before` and has later rings. Ring numbers only grow, whatever the clock does.
+/// Returns true if `part` is from the same file as `before` and has later rings. Ring numbers only
+/// grow, whatever the clock does.
 fn is_continued(before: &[Entry], part: &[Entry]) -> bool {
     let is_one_file =
         before.last().map(|last| last.place.file) == part.first().map(|first| first.place.file);

@@ -1,16 +1,18 @@
-//! This crate parses the evidence that users give to `ringwright explain`: logs, and the output of corosync's and Pacemaker's tools. It
-//! finds out what happened; the crate `ringwright-explain` then looks for the cause.
+//! This crate parses the evidence that users give to `ringwright explain`: logs, and the output of
+//! corosync's and Pacemaker's tools. It finds out what happened; the crate `ringwright-explain`
+//! then looks for the cause.
 //!
 //! The evidence passes through these stages:
 //!
 //! 1. [`read`] opens files, directories and archives, and [`input`] recognises the lines in them.
-//! 2. [`host`] groups the lines by the host that they are about, and corrects differences between the hosts' clocks.
+//! 2. [`host`] groups the lines by the host that they are about, and corrects differences between
+//!    the hosts' clocks.
 //! 3. [`case`] combines all hosts, and determines which nodes were lost.
 //! 4. [`incident`] divides a long log into separate incidents.
 //! 5. [`symptom`] establishes what is wrong at the end of the evidence.
 //!
-//! For the report, [`facts`] lists the lines that an answer rests on, and [`story`] tells what came before and after, with the help of
-//! the dictionary of log lines in [`known`].
+//! For the report, [`facts`] lists the lines that an answer rests on, and [`story`] tells what came
+//! before and after, with the help of the dictionary of log lines in [`known`].
 
 #![expect(
     missing_docs,
@@ -51,7 +53,8 @@ pub use facts::Facts;
 use files::Configuration;
 pub use input::Input;
 
-/// Reads logs, outputs, directories and archives. Returns the corosync.conf files among them separately.
+/// Reads logs, outputs, directories and archives. Returns the corosync.conf files among them
+/// separately.
 pub fn read(paths: &[PathBuf]) -> Result<(Input, Vec<File>), Failure> {
     let (mut input, mut here, mut files) = (Input::default(), Vec::new(), Vec::new());
     for path in paths {

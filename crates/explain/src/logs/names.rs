@@ -1,6 +1,8 @@
-//! Detects host names that several machines share: clones and containers may all be called `vm` or `localhost`.
+//! Detects host names that several machines share: clones and containers may all be called `vm` or
+//! `localhost`.
 //!
-//! Such a name is removed from the input, so that the module `host` doesn't merge the logs of different machines.
+//! Such a name is removed from the input, so that the module `host` doesn't merge the logs of
+//! different machines.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -64,7 +66,8 @@ impl<'a> WriterEvidence<'a> {
         }
     }
 
-    /// Returns true if this file has a message that `other` lacks, within the period that `other` covers.
+    /// Returns true if this file has a message that `other` lacks, within the period that `other`
+    /// covers.
     fn has_more_messages(&self, other: &Self) -> bool {
         // One log may lack fractions of a second.
         let is_there = |at: i64, text: &String| {
@@ -93,8 +96,8 @@ impl<'a> WriterEvidence<'a> {
         if are_disjoint(&self.ids, &other.ids) || are_disjoint(&self.addresses, &other.addresses) {
             return true;
         }
-        // One file with fewer messages proves nothing, because a host's journal has fewer than corosync's own log. Each must have a message
-        // that the other lacks.
+        // One file with fewer messages proves nothing, because a host's journal has fewer than
+        // corosync's own log. Each must have a message that the other lacks.
         let is_other_path = || {
             let parts = self.part.zip(other.part);
             parts.is_some_and(|((after, one), (others, other))| after == others && one != other)

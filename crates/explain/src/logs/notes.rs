@@ -1,5 +1,6 @@
-//! Collects the log lines that aren't events of the ring but may still matter: those in the [dictionary](crate::logs::known), and unknown
-//! warnings. The rules look here for causes outside corosync, such as a hanging network card.
+//! Collects the log lines that aren't events of the ring but may still matter: those in the
+//! [dictionary](crate::logs::known), and unknown warnings. The rules look here for causes outside
+//! corosync, such as a hanging network card.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +18,8 @@ const KINDS_MAX: usize = 1000;
 /// The number of characters that are kept of a message.
 const TEXT_MAX: usize = 240;
 
-/// The prefixes of the names of the cluster's programs. Their unknown warnings are kept even from a long journal.
+/// The prefixes of the names of the cluster's programs. Their unknown warnings are kept even from a
+/// long journal.
 const OF_THE_CLUSTER: [&str; 10] = [
     "crmd",
     "pengine",
@@ -51,7 +53,8 @@ pub struct Note {
 }
 
 impl Note {
-    /// Returns true if a resource manager complains about resources, rather than giving its reason to fence a node.
+    /// Returns true if a resource manager complains about resources, rather than giving its reason
+    /// to fence a node.
     pub fn is_about_resources(&self) -> bool {
         self.known
             .filter(|it| it.role == Role::Error)
@@ -76,7 +79,8 @@ pub struct NoteKind {
     pub text: String,
     /// The number of these lines.
     pub count: usize,
-    /// True if one of these lines has the level warning or worse, or a role that is only given to such lines.
+    /// True if one of these lines has the level warning or worse, or a role that is only given to
+    /// such lines.
     pub is_warning: bool,
 }
 
@@ -98,7 +102,8 @@ pub struct Notes {
     pub timed: Vec<Note>,
     /// Every kind of line in the whole input, by its meaning, and by its words and subjects.
     pub kinds: BTreeMap<(&'static str, String), NoteKind>,
-    /// The number of lines that are of none of these kinds, because there were more than `KINDS_MAX`.
+    /// The number of lines that are of none of these kinds, because there were more than
+    /// `KINDS_MAX`.
     pub unlisted: usize,
 }
 
@@ -122,7 +127,8 @@ impl Notes {
             },
         );
         if known.is_none() {
-            // A whole journal has many warnings of programs that have nothing to do with the cluster.
+            // A whole journal has many warnings of programs that have nothing to do with the
+            // cluster.
             let is_logged = line.is_warning || line.at.is_some() || !line.program.is_empty();
             let matters = is_of_cluster(line.program) || is_picked && is_logged;
             if !matters || !line.is_warning && (context.is_event || !is_alarming(line.text)) {
@@ -156,7 +162,8 @@ impl Notes {
         if text.len() < line.text.len() {
             text.push('…');
         }
-        // Different warnings may have the same meaning, and each must be shown. Numbers, addresses and lists of them make no difference.
+        // Different warnings may have the same meaning, and each must be shown. Numbers, addresses
+        // and lists of them make no difference.
         let is_number = |word: &str| {
             word.contains(|it: char| it.is_ascii_digit())
                 || word.chars().all(|it| it.is_ascii_hexdigit() || it == '…')

@@ -1,5 +1,6 @@
-//! Repairs text that was pasted into a mail or a forum post. It removes quote marks, indentation and colour codes, joins wrapped lines, and
-//! detects truncated ones. The module `input` applies this to small files before it parses them.
+//! Repairs text that was pasted into a mail or a forum post. It removes quote marks, indentation
+//! and colour codes, joins wrapped lines, and detects truncated ones. The module `input` applies
+//! this to small files before it parses them.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -13,11 +14,13 @@ use super::line::Line;
 use super::time::Moment;
 use super::tools::pattern;
 
-/// The maximum width to which a program is assumed to wrap or truncate lines. A text with a longer line is taken to be intact.
+/// The maximum width to which a program is assumed to wrap or truncate lines. A text with a longer
+/// line is taken to be intact.
 const WIDTH_MAX: usize = 130;
 
-/// A log counts as truncated if it has at least this many lines of the maximum length, with at least this many different messages among
-/// them. Repetitions of one message are equally long anyway.
+/// A log counts as truncated if it has at least this many lines of the maximum length, with at
+/// least this many different messages among them. Repetitions of one message are equally long
+/// anyway.
 const CUT_MIN: (usize, usize) = (5, 2);
 
 /// Returns the original lines, each with its first line number in the text.
@@ -81,7 +84,8 @@ fn from_json(line: &str) -> Option<String> {
     let micros: i64 = text("__REALTIME_TIMESTAMP")?.parse().ok()?;
     let at = jiff::Timestamp::from_microsecond(micros).ok()?;
     let (host, program) = (text("_HOSTNAME")?, text("SYSLOG_IDENTIFIER")?);
-    // corosync's messages don't include their level, so it is put where corosync's own log file has it.
+    // corosync's messages don't include their level, so it is put where corosync's own log file has
+    // it.
     let is_warning = program == "corosync" && text("PRIORITY").is_some_and(|level| level <= "4");
     let level = if is_warning && text("MESSAGE")?.trim_start().starts_with('[') {
         "warning "
@@ -137,7 +141,8 @@ fn join_wrapped_lines(lines: Vec<(usize, Cow<'_, str>)>) -> Vec<(usize, Cow<'_, 
     let breaks = lines
         .windows(2)
         .filter(|two| is_broken(&two[0].1, &two[1].1));
-    // If every broken line has the full width, the text was cut in the middle of words, and no space must be inserted.
+    // If every broken line has the full width, the text was cut in the middle of words, and no
+    // space must be inserted.
     let cuts_words =
         breaks.clone().count() > 1 && breaks.clone().all(|two| len(&two[0].1) == width);
     let mut whole: Vec<(usize, Cow<'_, str>)> = Vec::new();
@@ -174,8 +179,9 @@ pub(crate) fn opens_section(line: &str) -> bool {
         .is_some_and(|(name, _)| ringwright_conf::is_section(name.trim()))
 }
 
-/// Extracts a corosync.conf from a text with other content, such as a forum post. Returns the file and the rest, each with empty lines in
-/// place of the other so that line numbers stay valid. Returns `None` if the file is incomplete, or if there is no other content.
+/// Extracts a corosync.conf from a text with other content, such as a forum post. Returns the file
+/// and the rest, each with empty lines in place of the other so that line numbers stay valid.
+/// Returns `None` if the file is incomplete, or if there is no other content.
 pub(crate) fn configuration(text: &str) -> Option<(String, String)> {
     let (mut inside, mut rest, mut depth) = (String::new(), String::new(), 0_usize);
     for line in text.lines() {

@@ -1,5 +1,5 @@
-//! Parses the head of `systemctl status corosync`, which shows whether the service runs and how it ended. The module `input` turns the
-//! result into a log event.
+//! Parses the head of `systemctl status corosync`, which shows whether the service runs and how it
+//! ended. The module `input` turns the result into a log event.
 
 use std::sync::LazyLock;
 

@@ -1,5 +1,5 @@
-//! Heuristics for which host wrote a file: from its path, and from the node ids in a log or a tool's output. The modules `host` and `names`
-//! use them.
+//! Heuristics for which host wrote a file: from its path, and from the node ids in a log or a
+//! tool's output. The modules `host` and `names` use them.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -29,8 +29,8 @@ const COMMON: [&str; 18] = [
     "status",
 ];
 
-/// Infers a node's id from its own log. A ring with one member is the node itself. Otherwise, it is the only node that is always a member,
-/// and never named as a peer.
+/// Infers a node's id from its own log. A ring with one member is the node itself. Otherwise, it is
+/// the only node that is always a member, and never named as a peer.
 pub(crate) fn id_in_log<'a>(log: impl IntoIterator<Item = &'a Entry>) -> Option<u32> {
     let mut always: Option<BTreeSet<u32>> = None;
     let mut others = BTreeSet::new();
@@ -75,7 +75,8 @@ pub(crate) fn own_id(section: &Section) -> Option<u32> {
     }
 }
 
-/// Returns the last part of a path that may be a host's name, without its extension, and how many parts follow it.
+/// Returns the last part of a path that may be a host's name, without its extension, and how many
+/// parts follow it.
 pub(crate) fn own_part(path: &Path) -> Option<(usize, &str)> {
     let parts = path.iter().rev().filter_map(|part| part.to_str());
     let stems = parts.map(|part| part.split('.').next().unwrap_or(part));

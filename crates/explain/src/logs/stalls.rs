@@ -1,6 +1,7 @@
 //! Collects each host's stalls, and the time that its logs cover, for `ringwright bench timers`.
 //!
-//! The rest of this crate looks at one incident, so it ignores years and drops old events. A rate of stalls needs both.
+//! The rest of this crate looks at one incident, so it ignores years and drops old events. A rate
+//! of stalls needs both.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,7 +16,8 @@ use super::time::{Moment, YEAR};
 const KEPT_MAX: usize = 10_000;
 /// A line from before this year is from a clock that wasn't set yet.
 const YEAR_MIN: u16 = 2005;
-/// Lines within this many seconds are about the same stall: corosync's main loop and its ring both report it, perhaps to several logs.
+/// Lines within this many seconds are about the same stall: corosync's main loop and its ring both
+/// report it, perhaps to several logs.
 const SAME_STALL: f64 = 1.5;
 
 /// A time in which a daemon wasn't scheduled.
@@ -40,12 +42,14 @@ pub struct HostStalls {
     pub threshold: f64,
     /// True if the host has lost its token or a member.
     pub has_losses: bool,
-    /// The times of the first and the last line in seconds, by whether they include years, and by the file.
+    /// The times of the first and the last line in seconds, by whether they include years, and by
+    /// the file.
     spans: BTreeMap<(bool, usize), (f64, f64)>,
 }
 
 impl HostStalls {
-    /// Returns the seconds that the logs cover. Logs with and without years may overlap, so only the longer kind counts.
+    /// Returns the seconds that the logs cover. Logs with and without years may overlap, so only
+    /// the longer kind counts.
     pub fn covered(&self) -> f64 {
         let union = |has_years| {
             let mut spans: Vec<_> = self

@@ -1,7 +1,9 @@
-//! The state of a machine and its network, from the outputs of commands such as `ip address`, `ping` and `iptables-save`.
+//! The state of a machine and its network, from the outputs of commands such as `ip address`,
+//! `ping` and `iptables-save`.
 //!
-//! These outputs only make sense together with their commands, so they are recognised by the prompt before them. `ringwright collect`
-//! writes such prompts, and so does a terminal from which a user has copied.
+//! These outputs only make sense together with their commands, so they are recognised by the prompt
+//! before them. `ringwright collect` writes such prompts, and so does a terminal from which a user
+//! has copied.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -14,7 +16,8 @@ use super::line::Place;
 use super::tools::pattern;
 use super::untrusted::safe_name;
 
-/// The line that `ringwright collect` writes instead of the output of a command that it had to stop.
+/// The line that `ringwright collect` writes instead of the output of a command that it had to
+/// stop.
 const TIMED_OUT: &str = "# no answer in time";
 
 /// The payload in bytes above which a ping counts as long.
@@ -57,7 +60,8 @@ pub struct Ping {
 pub struct HostState {
     /// All its interfaces; empty if they weren't listed.
     pub interfaces: Vec<Interface>,
-    /// The addresses to which the host resolves each name. The list is empty if the name is unknown to it.
+    /// The addresses to which the host resolves each name. The list is empty if the name is unknown
+    /// to it.
     pub resolved: BTreeMap<String, (Vec<IpAddr>, Place)>,
     /// The names and addresses to which the host has no route.
     pub unroutable: BTreeMap<String, Place>,

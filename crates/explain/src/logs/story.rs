@@ -1,5 +1,5 @@
-//! The context that `ringwright explain` prints below its answer: a timeline of the incident, the other incidents in the logs, the meanings
-//! of single lines, and the warnings.
+//! The context that `ringwright explain` prints below its answer: a timeline of the incident, the
+//! other incidents in the logs, the meanings of single lines, and the warnings.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -56,15 +56,18 @@ pub struct Story {
     pub older_incidents: usize,
     /// The timeline of the incident.
     chain: Vec<Item>,
-    /// True if the timeline has steps outside the ring, such as messages of the kernel. Only then is it shown without `-v`.
+    /// True if the timeline has steps outside the ring, such as messages of the kernel. Only then
+    /// is it shown without `-v`.
     #[serde(skip)]
     is_long: bool,
     /// The known lines, each with its rating, its meaning and the command to run next.
     lines: Vec<Item>,
-    /// The known warnings as they were logged, except for those that the short timeline already tells.
+    /// The known warnings as they were logged, except for those that the short timeline already
+    /// tells.
     #[serde(skip)]
     quoted: Vec<Item>,
-    /// True if several different warnings have one meaning, so that `lines` alone would hide some of them.
+    /// True if several different warnings have one meaning, so that `lines` alone would hide some
+    /// of them.
     #[serde(skip)]
     has_similar_warnings: bool,
     /// Says that the ring is well, if `ringwright collect` has found it so.
@@ -76,8 +79,8 @@ pub struct Story {
     summary: &'static str,
 }
 
-/// Describes an event as a step of the timeline. Events that all hosts log are described without a host's name, so that they only appear
-/// once.
+/// Describes an event as a step of the timeline. Events that all hosts log are described without a
+/// host's name, so that they only appear once.
 fn step(case: &Case, host: &HostEvidence, event: &LogEvent) -> Option<String> {
     let name = case.host_name(host);
     Some(match event {
@@ -182,7 +185,8 @@ fn recovery(case: &Case) -> Option<String> {
     is_healthy(case).then(|| format!("{HEALTHY}{}", lost.unwrap_or_default()))
 }
 
-/// Returns the message for the user if no cause is found. It never calls a cluster healthy just because an excerpt shows nothing.
+/// Returns the message for the user if no cause is found. It never calls a cluster healthy just
+/// because an excerpt shows nothing.
 fn summary(case: &Case) -> &'static str {
     let mut warnings = case
         .notes
@@ -283,7 +287,8 @@ impl Story {
         } else {
             format!("\nCheck: {}", case.fill_placeholders(last, known.check))
         };
-        // Whole logs of all nodes have many ordinary lines, whereas a user who pastes one wants to know what it means.
+        // Whole logs of all nodes have many ordinary lines, whereas a user who pastes one wants to
+        // know what it means.
         if !is_new || !is_warning && case.is_collected {
             return;
         }
@@ -303,7 +308,8 @@ impl Story {
         }
     }
 
-    /// Describes the present state, if the evidence shows it. Without an answer, [`Story::without_cause`] already says that all is well.
+    /// Describes the present state, if the evidence shows it. Without an answer,
+    /// [`Story::without_cause`] already says that all is well.
     pub fn now(&self, has_answer: bool) -> Option<String> {
         let recovery = self
             .recovery
@@ -326,8 +332,8 @@ impl Story {
         }
     }
 
-    /// Returns the lists to show, with their headings. Every warning is in one of them: below an answer as it was logged, and with its
-    /// meaning if there is no answer or on request.
+    /// Returns the lists to show, with their headings. Every warning is in one of them: below an
+    /// answer as it was logged, and with its meaning if there is no answer or on request.
     pub fn lists(&self, has_answer: bool, verbose: bool) -> [(String, &[Item]); 5] {
         let far = if self.is_at_another_time {
             "Nothing happened on the day that you asked for.\n"
@@ -416,7 +422,8 @@ impl Story {
     }
 }
 
-/// Formats an empty line, a heading and as many rows as fit into `room` lines. Returns an empty text if that would be no row.
+/// Formats an empty line, a heading and as many rows as fit into `room` lines. Returns an empty
+/// text if that would be no row.
 fn rendered((heading, items): &(String, &[Item]), room: usize) -> String {
     let indent = items
         .iter()

@@ -1,7 +1,7 @@
 //! Reads a log of any length in constant memory.
 //!
-//! Parsing every line of a large journal would be slow, so the bytes are first searched for words that concern a cluster. Only the lines
-//! with such a word go to the [`Reader`].
+//! Parsing every line of a large journal would be slow, so the bytes are first searched for words
+//! that concern a cluster. Only the lines with such a word go to the [`Reader`].
 
 use std::io::{self, Read};
 use std::sync::{LazyLock, mpsc};
@@ -14,7 +14,8 @@ use super::input::Reader;
 use super::line::Line;
 use super::paste;
 
-/// The number of bytes that are searched at a time, small enough for the processor's cache. A longer line is split.
+/// The number of bytes that are searched at a time, small enough for the processor's cache. A
+/// longer line is split.
 const CHUNK: usize = 256 << 10;
 
 /// The maximum number of bytes of a line that are parsed.
@@ -26,16 +27,19 @@ const BATCHES_MAX: usize = 16;
 /// Lines, each with its number.
 type Batch = Vec<(usize, String)>;
 
-/// Matches every journal line that can be an event or an entry of the dictionary. A new pattern there may need a new word here.
+/// Matches every journal line that can be an event or an entry of the dictionary. A new pattern
+/// there may need a new word here.
 static WORDS: LazyLock<Regex> = LazyLock::new(|| {
     let words = "corosync|Corosync|ringwright|pacemaker|crmd|stonith|pengine|pmxcfs|pve-cluster|pve-ha|watchdog|sbd\\[|dlm_|kernel|Network|network|firewall|\
                  nftables|fsfreeze|ackup|UPID|chronyd|ifreload|TOTEM|KNET|QUORUM|VOTEQ|MAIN  ";
     Regex::new(words).expect("a valid expression")
 });
 
-/// Gives the reader the lines of `all` that may matter. `head` is a copy of its beginning, from which the format is detected.
+/// Gives the reader the lines of `all` that may matter. `head` is a copy of its beginning, from
+/// which the format is detected.
 pub(super) fn read(mut reader: Reader<'_>, head: &[u8], all: impl Read) -> io::Result<()> {
-    // Parsing the selected lines takes about as long as finding them, so it runs on a second thread.
+    // Parsing the selected lines takes about as long as finding them, so it runs on a second
+    // thread.
     thread::scope(|scope| {
         let (sender, receiver) = mpsc::sync_channel::<Batch>(BATCHES_MAX);
         scope.spawn(move || {
@@ -54,7 +58,8 @@ fn select_lines(
     mut all: impl Read,
     sender: &mpsc::SyncSender<Batch>,
 ) -> io::Result<()> {
-    // In ringwright's own log file, the lines don't name the program and may have none of the words, so all are read.
+    // In ringwright's own log file, the lines don't name the program and may have none of the
+    // words, so all are read.
     let head = String::from_utf8_lossy(head);
     let is_own = head
         .lines()
@@ -109,7 +114,8 @@ pub(super) fn is_utf16(head: &[u8]) -> bool {
     matches!(head, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) || zeros(0) || zeros(1)
 }
 
-/// A reader that converts UTF-16 to UTF-8. Surrogate pairs are replaced, because no known message has them.
+/// A reader that converts UTF-16 to UTF-8. Surrogate pairs are replaced, because no known message
+/// has them.
 pub(super) struct Utf16<R> {
     /// The source of UTF-16.
     inner: R,

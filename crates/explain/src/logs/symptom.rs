@@ -1,4 +1,5 @@
-//! Establishes what is wrong at the end of the evidence, before any cause is considered. A symptom only states what a file shows.
+//! Establishes what is wrong at the end of the evidence, before any cause is considered. A symptom
+//! only states what a file shows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,8 @@ use super::event::LogEvent;
 use super::host::HostEvidence;
 use super::tools::Resources;
 
-/// A part of a cluster that can be out of order. Each part but the links depends on the parts before it.
+/// A part of a cluster that can be out of order. Each part but the links depends on the parts
+/// before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Layer {
@@ -32,7 +34,8 @@ pub struct Symptom {
     pub layer: Layer,
     /// A sentence for the user.
     pub text: String,
-    /// The nodes that are missing from a ring with most nodes. It is empty if no side is clearly the healthy side.
+    /// The nodes that are missing from a ring with most nodes. It is empty if no side is clearly
+    /// the healthy side.
     #[serde(skip)]
     pub outside: BTreeSet<u32>,
     /// True if this state is intended or does no harm yet. It is only explained if nothing else
@@ -84,7 +87,8 @@ fn joined<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
         .join(", ")
 }
 
-/// Returns the nodes that should be in the ring. Old logs may also mention nodes that have been removed since.
+/// Returns the nodes that should be in the ring. Old logs may also mention nodes that have been
+/// removed since.
 pub(crate) fn expected_nodes(case: &Case) -> BTreeSet<u32> {
     let listed: BTreeSet<u32> = case
         .files

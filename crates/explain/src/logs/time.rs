@@ -1,12 +1,13 @@
-//! Parses and formats the timestamps of logs, and the time that a user gives with `--at`. Years and time zones are ignored: the module
-//! `merge` aligns the clocks of different logs instead.
+//! Parses and formats the timestamps of logs, and the time that a user gives with `--at`. Years and
+//! time zones are ignored: the module `merge` aligns the clocks of different logs instead.
 
 use std::fmt;
 use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
-/// `Dec 20 08:07:56.085`, as syslog, the journal and corosync's own log write it, in some languages.
+/// `Dec 20 08:07:56.085`, as syslog, the journal and corosync's own log write it, in some
+/// languages.
 static SHORT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
         r"^(?:\p{L}{3} )?(\p{L}{3,5})\.? +(\d{1,2}) (\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?: +|$)",
@@ -46,8 +47,8 @@ const DAY: f64 = 86_400.0;
 /// The seconds in a year. Every year counts as a leap year, so that February 29 can be parsed.
 pub(crate) const YEAR: f64 = 366.0 * DAY;
 
-/// A time in a log, as seconds since the start of the year. Most logs name no year, and the times of one cluster are only compared with
-/// each other.
+/// A time in a log, as seconds since the start of the year. Most logs name no year, and the times
+/// of one cluster are only compared with each other.
 #[derive(Clone, Copy, Debug, Default, PartialEq, PartialOrd)]
 pub struct Moment(pub f64);
 
@@ -75,7 +76,8 @@ impl Moment {
         Some((Self(seconds + fraction), &line[found[0].len()..]))
     }
 
-    /// Returns this moment, or the same one a year later if the previous line is much later, because a new year has begun.
+    /// Returns this moment, or the same one a year later if the previous line is much later,
+    /// because a new year has begun.
     pub(crate) fn after(self, before: Option<Self>) -> Self {
         match before {
             Some(before) if before.0 - self.0 > YEAR / 2.0 => Self(self.0 + YEAR),
@@ -149,7 +151,8 @@ impl RequestedTime {
         })
     }
 
-    /// Returns the seconds between the nearest occurrence and the interval from `from` to `to`; 0 if it is inside.
+    /// Returns the seconds between the nearest occurrence and the interval from `from` to `to`; 0
+    /// if it is inside.
     pub fn distance(self, from: Moment, to: Moment) -> f64 {
         let after = self.at.since(from).rem_euclid(self.period);
         (after - to.since(from)).max(0.0).min(self.period - after)

@@ -1,8 +1,8 @@
-//! Parsers for the output of an operator's tools: `corosync-quorumtool`, `corosync-cfgtool`, `corosync-cmapctl`, `pvecm status`, `crm_mon`,
-//! `pcs status` and `ip neigh`.
+//! Parsers for the output of an operator's tools: `corosync-quorumtool`, `corosync-cfgtool`,
+//! `corosync-cmapctl`, `pvecm status`, `crm_mon`, `pcs status` and `ip neigh`.
 //!
-//! Each type has `is_start`, which recognises the first line of an output, and `read`, which takes its lines one by one. The module `input`
-//! calls both.
+//! Each type has `is_start`, which recognises the first line of an output, and `read`, which takes
+//! its lines one by one. The module `input` calls both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -80,14 +80,15 @@ pub struct Quorum {
     pub node: Option<u32>,
     /// The name of that node in the list of members.
     pub name: Option<String>,
-    /// The sequence number of the ring, which only grows. Tools print it in decimal or hexadecimal. It is always parsed as hexadecimal,
-    /// which keeps the order.
+    /// The sequence number of the ring, which only grows. Tools print it in decimal or hexadecimal.
+    /// It is always parsed as hexadecimal, which keeps the order.
     pub ring: Option<u64>,
     /// Number of ring members, printed before the list.
     pub count: Option<usize>,
     /// True if the partition has quorum.
     pub quorate: bool,
-    /// True if the output says explicitly that the partition has no quorum. An excerpt may say neither.
+    /// True if the output says explicitly that the partition has no quorum. An excerpt may say
+    /// neither.
     pub is_blocked: bool,
     /// The expected votes of the whole cluster.
     pub expected: u32,
@@ -110,7 +111,8 @@ impl Quorum {
         matches!(line.trim(), "Quorum information" | "Cluster information")
     }
 
-    /// Returns true for a line that only this tool prints, which may begin an excerpt of its output.
+    /// Returns true for a line that only this tool prints, which may begin an excerpt of its
+    /// output.
     pub fn is_part(line: &str) -> bool {
         static PART: LazyLock<Regex> = LazyLock::new(|| {
             pattern(r"^(?:Quorate|Quorum provider|Expected votes|Total votes|Quorum): +\w")
@@ -118,7 +120,8 @@ impl Quorum {
         PART.is_match(line)
     }
 
-    /// Returns false if such a line comes earlier in an output than a line that was already read, so that it begins the next output.
+    /// Returns false if such a line comes earlier in an output than a line that was already read,
+    /// so that it begins the next output.
     pub fn continues_with(&self, line: &str) -> bool {
         self.members.is_empty()
             && (self.expected == 0
@@ -215,7 +218,8 @@ pub struct Links {
     pub works: BTreeMap<(u32, u8), bool>,
     /// The node id for each address in the output.
     pub addresses: BTreeMap<String, u32>,
-    /// True unless the transport is udp or udpu. With those, the tool may print any node's address as its own.
+    /// True unless the transport is udp or udpu. With those, the tool may print any node's address
+    /// as its own.
     pub is_knet: bool,
     /// True if the output includes the node itself; otherwise it may be truncated.
     names_self: bool,
@@ -228,7 +232,8 @@ pub struct Links {
 }
 
 impl Links {
-    /// Returns true if the output names no link. `-n` lists reachable nodes only, so there may be none.
+    /// Returns true if the output names no link. `-n` lists reachable nodes only, so there may be
+    /// none.
     pub fn is_empty(&self) -> bool {
         self.is_knet && self.works.is_empty() && self.addresses.is_empty() && !self.names_self
     }
@@ -260,7 +265,8 @@ impl Links {
         .any(|start| line.starts_with(start))
     }
 
-    /// Returns the state with which an excerpt begins, if `line` is a line that only this tool prints.
+    /// Returns the state with which an excerpt begins, if `line` is a line that only this tool
+    /// prints.
     pub fn of_part(line: &str) -> Option<Self> {
         static PART: LazyLock<Regex> = LazyLock::new(|| {
             pattern(
@@ -337,7 +343,8 @@ pub struct Resources {
     pub unclean: BTreeSet<String>,
     /// Where each resource runs.
     pub runs: BTreeMap<String, BTreeSet<String>>,
-    /// The resources that are stopped or have failed. A clone only counts if none of its instances runs.
+    /// The resources that are stopped or have failed. A clone only counts if none of its instances
+    /// runs.
     pub stopped: BTreeSet<String>,
     /// The stopped resources that an operator has disabled.
     pub disabled: BTreeSet<String>,

@@ -2,13 +2,16 @@
 
 use std::borrow::Cow;
 
-/// The most characters in a name. A host's name has at most 253, but its first 128 tell it from other hosts.
+/// The most characters in a name. A host's name has at most 253, but its first 128 tell it from
+/// other hosts.
 const NAME_MAX: usize = 128;
 
-/// The memory for everything that is kept of the input, except for log messages, which have their own limits. In bytes.
+/// The memory for everything that is kept of the input, except for log messages, which have their
+/// own limits. In bytes.
 const KEPT_MAX: usize = 256 << 20;
 
-/// Replaces the characters that would control a terminal, or change the direction of its text, by spaces.
+/// Replaces the characters that would control a terminal, or change the direction of its text, by
+/// spaces.
 pub fn printable(text: &str) -> Cow<'_, str> {
     let is_unsafe = |it: char| {
         it.is_control() && it != '\t'
@@ -21,7 +24,8 @@ pub fn printable(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Returns a name or an address that is safe in a shell command, where it is one word and no option. Other characters become `_`.
+/// Returns a name or an address that is safe in a shell command, where it is one word and no
+/// option. Other characters become `_`.
 pub fn safe_name(text: &str) -> String {
     let safe = |(index, it): (usize, char)| {
         if it.is_alphanumeric() || "._:/@%+".contains(it) || it == '-' && index > 0 {
@@ -46,7 +50,8 @@ impl Default for Budget {
 impl Budget {
     /// The cost of a file or of a tool's output, besides its text.
     pub(crate) const SECTION: usize = 1 << 10;
-    /// The cost of a host or of a configuration, besides its text. Many rules compare all pairs of them.
+    /// The cost of a host or of a configuration, besides its text. Many rules compare all pairs of
+    /// them.
     pub(crate) const HOST: usize = 256 << 10;
 
     pub(crate) fn spend(&mut self, bytes: usize) {

@@ -1,7 +1,8 @@
 //! Prepares and runs the simulations for `explain`.
 //!
-//! It parses the corosync.conf files, builds a [`Question`] from the command line, and passes it to the module `simulate` while showing a
-//! progress bar. It also adds the errors that `ringwright check` finds in the files.
+//! It parses the corosync.conf files, builds a [`Question`] from the command line, and passes it to
+//! the module `simulate` while showing a progress bar. It also adds the errors that
+//! `ringwright check` finds in the files.
 
 use std::io::{IsTerminal, Write};
 use std::time::Duration;
@@ -27,7 +28,8 @@ pub(super) fn is_balanced(file: &ringwright_conf::term::File) -> bool {
         .is_balanced()
 }
 
-/// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as a whole.
+/// Parses the files; fails, with a diagnostic, for those that corosync's own parser would reject as
+/// a whole.
 pub(super) fn parse_files(
     read: &[ringwright_conf::term::File],
 ) -> Result<(Vec<File>, ClusterConfigs), Failure> {
@@ -103,7 +105,8 @@ pub(super) struct RankedCauses {
     pub(super) starts: bool,
 }
 
-/// Ranks the causes. If an error in the files comes first, it is shown before the simulations, which take longer.
+/// Ranks the causes. If an error in the files comes first, it is shown before the simulations,
+/// which take longer.
 pub(super) fn rank(
     args: &ExplainArgs,
     files: &[File],
@@ -165,8 +168,8 @@ pub(super) fn full_answer(
     })
 }
 
-/// Returns the errors that keep nodes apart because their files differ. Logs and tools tell more about different nodelists: whether a node
-/// was removed or is new.
+/// Returns the errors that keep nodes apart because their files differ. Logs and tools tell more
+/// about different nodelists: whether a node was removed or is new.
 pub(super) fn differences(files: &[File], cluster: &ClusterConfigs) -> Vec<Claim> {
     let mut findings = findings(cluster, Implementation::Corosync3_1_7);
     if causes::explains_nodelists(cluster) {
@@ -194,8 +197,8 @@ fn findings(cluster: &ClusterConfigs, implementation: Implementation) -> Vec<&'s
     findings
 }
 
-/// Returns the lint warnings that may explain a split or a stop. There are none if a symptom is given, because simulations answer that
-/// better.
+/// Returns the lint warnings that may explain a split or a stop. There are none if a symptom is
+/// given, because simulations answer that better.
 fn warnings(question: &Question, files: &[File], cluster: &ClusterConfigs) -> Vec<Claim> {
     match question.symptom {
         None => short::of_warnings(files, &lint_as(cluster, question.implementation)),
@@ -216,8 +219,9 @@ const LARGE: u64 = 8;
 /// The combination of all remedies is tested on this many times the number of schedules per class.
 const PROOF: u64 = 25;
 
-/// Returns the number of schedules per class of fault, and the number for testing all remedies together. Larger clusters get fewer, because
-/// the cost of a schedule grows with the square of the number of nodes.
+/// Returns the number of schedules per class of fault, and the number for testing all remedies
+/// together. Larger clusters get fewer, because the cost of a schedule grows with the square of the
+/// number of nodes.
 fn schedule_counts(args: &ExplainArgs, nodes: u64) -> (u64, u64) {
     let fewer = |of: u64| of * 9 / (nodes * nodes).max(9);
     let seeds = args

@@ -52,7 +52,8 @@ pub(super) fn print_comparison(out: &mut dyn Write, explained: &[Explanation]) -
     Ok(())
 }
 
-/// Returns a cell of the table: the share of schedules that end with the symptom, and in brackets the share with two quorate sides.
+/// Returns a cell of the table: the share of schedules that end with the symptom, and in brackets
+/// the share with two quorate sides.
 fn cell(explained: &Explanation, fault: &Fault) -> String {
     if explained.answer.by_itself {
         return "by itself".into();

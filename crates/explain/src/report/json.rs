@@ -12,8 +12,8 @@ use crate::evidence::Evidence;
 use crate::logs::Facts;
 use crate::simulate::{Fault, FaultSummary, Ranked};
 
-/// Returns an object with `causes` that logs and captures show, the facts in `logs`, `evidence`, if there is any, and `answers`, one per
-/// implementation.
+/// Returns an object with `causes` that logs and captures show, the facts in `logs`, `evidence`, if
+/// there is any, and `answers`, one per implementation.
 pub(super) fn answers(
     causes: &[Answer],
     facts: &Facts,

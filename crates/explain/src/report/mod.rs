@@ -1,7 +1,9 @@
-//! The command `ringwright explain`: it consults every source of evidence that the arguments name, and shows the answer.
+//! The command `ringwright explain`: it consults every source of evidence that the arguments name,
+//! and shows the answer.
 //!
-//! Logs, captures and journals are evaluated first, because that is quick. Simulations run if there is nothing else but corosync.conf
-//! files, or if the user names a symptom or asks for a page. The submodules format the result as text, JSON or HTML.
+//! Logs, captures and journals are evaluated first, because that is quick. Simulations run if there
+//! is nothing else but corosync.conf files, or if the user names a symptom or asks for a page. The
+//! submodules format the result as text, JSON or HTML.
 
 mod ask;
 mod compare;
@@ -54,7 +56,8 @@ pub struct ExplainArgs {
     pub steady: bool,
     /// The daemons to simulate.
     pub implementations: Implementations,
-    /// The number of schedules to simulate per class of fault; by default it depends on the number of nodes.
+    /// The number of schedules to simulate per class of fault; by default it depends on the number
+    /// of nodes.
     pub seeds: Option<u64>,
     /// Shows every detail.
     pub verbose: bool,
@@ -140,7 +143,8 @@ fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_conf::term::F
         return Err(unusable("these files contain nothing about a cluster"));
     }
     let has_logs = !input.is_empty();
-    // Beside logs, a file with a syntax error is evidence. Alone, it leaves nothing to simulate, which is an error.
+    // Beside logs, a file with a syntax error is evidence. Alone, it leaves nothing to simulate,
+    // which is an error.
     let (files, broken): (Vec<_>, Vec<_>) = files
         .into_iter()
         .partition(|file| !has_logs || ask::is_balanced(file));
@@ -199,7 +203,8 @@ fn explain(args: &ExplainArgs, input: Input, files: Vec<ringwright_conf::term::F
     )
 }
 
-/// Runs the simulations, and shows their results. `observed` has the answers from logs, a capture or a journal, if there were any such files.
+/// Runs the simulations, and shows their results. `observed` has the answers from logs, a capture
+/// or a journal, if there were any such files.
 fn simulate(
     args: &ExplainArgs,
     files: &[File],

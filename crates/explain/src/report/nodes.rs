@@ -1,6 +1,7 @@
 //! Translates between node ids and the names that the user knows.
 //!
-//! It resolves the node in `--symptom`, and words the outcome of a simulation as what each node's tools would show.
+//! It resolves the node in `--symptom`, and words the outcome of a simulation as what each node's
+//! tools would show.
 
 use std::borrow::Cow;
 
@@ -123,7 +124,8 @@ impl Nodes {
         words.collect()
     }
 
-    /// Returns true if a view is outdated: one of its members, other than `nodes`, shows a different view.
+    /// Returns true if a view is outdated: one of its members, other than `nodes`, shows a
+    /// different view.
     fn is_old(&self, nodes: &[u32], view: &View, outcome: &Outcome) -> bool {
         let others = members(view)
             .iter()

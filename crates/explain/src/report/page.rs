@@ -1,7 +1,7 @@
 //! Writes the result of `explain` as an HTML page, for `--html`.
 //!
-//! It has the same content as the verbose text from `show`, and in addition a timeline for each class of fault. The crate
-//! `ringwright-explain` renders the page.
+//! It has the same content as the verbose text from `show`, and in addition a timeline for each
+//! class of fault. The crate `ringwright-explain` renders the page.
 
 use std::path::Path;
 
@@ -233,7 +233,8 @@ fn faults(page: &mut Page, explained: &Explanation) {
     remedied(page, explained);
 }
 
-/// Adds the section for one class of fault: its outcomes, its shortest schedule, and the effect of remedies.
+/// Adds the section for one class of fault: its outcomes, its shortest schedule, and the effect of
+/// remedies.
 fn add_fault_class(page: &mut Page, explained: &Explanation, ranked: &crate::simulate::Ranked) {
     let counts = &ranked.summary.counts;
     page.text(&format!(

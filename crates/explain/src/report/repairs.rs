@@ -1,6 +1,7 @@
 //! Looks for changes that fix configuration files with which the cluster splits without any fault.
 //!
-//! Each obvious change, such as giving all nodes the same file, is simulated, and the report shows whether it brought the nodes together.
+//! Each obvious change, such as giving all nodes the same file, is simulated, and the report shows
+//! whether it brought the nodes together.
 
 use ringwright_conf::lint;
 use ringwright_step::setup::Machine;

@@ -1,6 +1,7 @@
 //! Converts the results of simulations, captures and lint rules to claims, and orders them.
 //!
-//! The rules for logs produce a [`Claim`] themselves; this module gives the other sources the same form.
+//! The rules for logs produce a [`Claim`] themselves; this module gives the other sources the same
+//! form.
 
 use std::collections::BTreeSet;
 
@@ -97,8 +98,9 @@ fn is_about_quorum(question: &Question) -> bool {
     )
 }
 
-/// Returns the error in the files that answers the question regardless of the simulations. Without a symptom, `two_node` doesn't count: it
-/// decides which sides of a split have quorum, but causes no split.
+/// Returns the error in the files that answers the question regardless of the simulations. Without
+/// a symptom, `two_node` doesn't count: it decides which sides of a split have quorum, but causes
+/// no split.
 pub(super) fn decisive_file_error<'a>(
     question: &Question,
     errors: &'a [Claim],
@@ -111,8 +113,9 @@ pub(super) fn decisive_file_error<'a>(
         .filter(|it| is_about_quorum(question) && !needs_split(it))
 }
 
-/// Merges the errors in the files into the simulated causes. They come first if they answer the question, second if there is no symptom,
-/// and otherwise last, because they don't explain why a particular node is affected.
+/// Merges the errors in the files into the simulated causes. They come first if they answer the
+/// question, second if there is no symptom, and otherwise last, because they don't explain why a
+/// particular node is affected.
 pub(super) fn merge_with_file_errors(
     question: &Question,
     mut causes: Vec<Claim>,
@@ -127,7 +130,8 @@ pub(super) fn merge_with_file_errors(
     causes.into_iter().map(rated).collect()
 }
 
-/// Rates a claim that comes from files and simulations. They show what can happen to all nodes, but not what has happened.
+/// Rates a claim that comes from files and simulations. They show what can happen to all nodes, but
+/// not what has happened.
 pub(super) fn rated(claim: Claim) -> Answer {
     rate(Kind::Fault, claim, Coverage::Partial)
 }

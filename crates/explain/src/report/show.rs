@@ -1,7 +1,7 @@
 //! Prints the full results of the simulations as text of 80 columns, for `explain -v`.
 //!
-//! The output has a ranking of the classes of fault, then details and remedies for each cause. The modules `page` and `compare` reuse some
-//! of its wording.
+//! The output has a ranking of the classes of fault, then details and remedies for each cause. The
+//! modules `page` and `compare` reuse some of its wording.
 
 use std::io::{self, Write};
 
@@ -443,7 +443,8 @@ pub(super) fn changed_files(explained: &Explanation, ranked: &Ranked) -> Vec<Str
     lines
 }
 
-/// Returns true for remedies applied after the fault, which only change the final state; the others are applied before it.
+/// Returns true for remedies applied after the fault, which only change the final state; the others
+/// are applied before it.
 fn is_repair(remedy: Remedy) -> bool {
     matches!(
         remedy,

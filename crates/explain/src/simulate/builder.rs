@@ -1,6 +1,7 @@
 //! Builds one schedule of a class of fault, for one configuration and one seed.
 //!
-//! A fault's `draw` function adds script commands at random times to a builder, which then yields a `Case` for the simulator.
+//! A fault's `draw` function adds script commands at random times to a builder, which then yields a
+//! `Case` for the simulator.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -13,7 +14,8 @@ use ringwright_totem::{Instant, NodeId};
 
 use super::{Fault, Question};
 
-/// The simulated time, in seconds, by which nodes that started at 0 are in one ring. Faults in a running cluster begin then.
+/// The simulated time, in seconds, by which nodes that started at 0 are in one ring. Faults in a
+/// running cluster begin then.
 pub(crate) const RING_FORMED: f64 = 10.0;
 
 /// A schedule under construction.
@@ -59,7 +61,8 @@ impl ScheduleBuilder {
         others.filter(|&node| node != self.victim).collect()
     }
 
-    /// Returns the victim's successor in ring order. It is deliberately not random, so that it can't make the outcome vary.
+    /// Returns the victim's successor in ring order. It is deliberately not random, so that it
+    /// can't make the outcome vary.
     pub(crate) fn next(&self) -> u32 {
         let mut later = self.nodes.iter().filter(|&&node| node > self.victim);
         *later.next().unwrap_or(&self.nodes[0])
@@ -93,8 +96,8 @@ impl ScheduleBuilder {
         self.until = self.until.max(at);
     }
 
-    /// Ends the run once the protocol has had enough time after the last command: to lose the token twice, to reach consensus, and
-    /// to merge.
+    /// Ends the run once the protocol has had enough time after the last command: to lose the token
+    /// twice, to reach consensus, and to merge.
     pub(crate) fn run_until_settled(&mut self) {
         self.until += 4.4 * self.token + 5.0;
     }

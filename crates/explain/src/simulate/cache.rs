@@ -1,6 +1,7 @@
 //! A cache for the results of simulated schedules.
 //!
-//! Each class of fault is run again for every remedy, but a remedy leaves many schedules unchanged. Their results come from here.
+//! Each class of fault is run again for every remedy, but a remedy leaves many schedules unchanged.
+//! Their results come from here.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -15,7 +16,8 @@ use super::effect::RunEffect;
 /// Only the results of seeds below this are cached, which bounds the memory.
 const SEEDS_MAX: u64 = 1000;
 
-/// The cache key among the schedules with the same configuration, class and seed: the parts that a remedy may change.
+/// The cache key among the schedules with the same configuration, class and seed: the parts that a
+/// remedy may change.
 #[derive(PartialEq, Eq)]
 pub(crate) struct ScheduleKey {
     /// The commands.

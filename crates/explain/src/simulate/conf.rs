@@ -1,7 +1,7 @@
 //! Small edits to the text of a corosync.conf, as an administrator would make them.
 //!
-//! Faults use them to misconfigure a simulated machine, and remedies to correct it. All other lines stay as they are, so the report can
-//! show a short diff.
+//! Faults use them to misconfigure a simulated machine, and remedies to correct it. All other lines
+//! stay as they are, so the report can show a short diff.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -87,7 +87,8 @@ pub(crate) fn with_address(text: &str, from: &str, to: &str) -> String {
         .collect()
 }
 
-/// Returns an address for a node's second link. It is in the range reserved for benchmarks, so that it collides with no real file.
+/// Returns an address for a node's second link. It is in the range reserved for benchmarks, so that
+/// it collides with no real file.
 pub(crate) fn second_address(node: NodeId, is_v6: bool) -> IpAddr {
     if is_v6 {
         let network = u128::from(Ipv6Addr::new(0x2001, 2, 0, 0xffff, 0, 0, 0, 0));

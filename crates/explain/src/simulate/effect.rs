@@ -1,4 +1,5 @@
-//! Measures the effects of one simulated run: whether it shows the symptom, a split brain, or a loss of quorum.
+//! Measures the effects of one simulated run: whether it shows the symptom, a split brain, or a
+//! loss of quorum.
 //!
 //! The effects are read from the run's timeline, and the module `summary` sums them over many runs.
 
@@ -16,7 +17,8 @@ use super::symptom::{Symptom, is_together};
 /// The minimum duration of an effect that counts, µs.
 const DURATION_MIN: Micros = 500_000;
 
-/// The time that nodes get to find each other after a start, in µs, before being apart counts as a symptom.
+/// The time that nodes get to find each other after a start, in µs, before being apart counts as a
+/// symptom.
 const JOIN_TIME: Micros = 1_000_000;
 /// Like [`JOIN_TIME`], with knet, whose links need three answered pings first.
 const JOIN_TIME_ON_KNET: Micros = 5_000_000;
@@ -165,8 +167,8 @@ fn holders(timeline: &Timeline, at: Micros) -> usize {
     spans.filter(|span| span.floating).count()
 }
 
-/// Returns the longest time, in µs, for which two groups without a common member are quorate. Nodes that are paused or can't receive don't
-/// count as a group, because they only show an old state.
+/// Returns the longest time, in µs, for which two groups without a common member are quorate. Nodes
+/// that are paused or can't receive don't count as a group, because they only show an old state.
 fn split_brain(timeline: &Timeline) -> Micros {
     longest_period(timeline, |at| {
         let mut groups: BTreeSet<&[u32]> = BTreeSet::new();

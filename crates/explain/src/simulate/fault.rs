@@ -58,7 +58,8 @@ pub(crate) struct Fault {
     pub(crate) victim: Victim,
     /// Returns true if the fault can happen to the cluster in question.
     pub(crate) applies: fn(&Question) -> bool,
-    /// Returns the remedies that may help. The second argument holds the upgrades to newer versions that are possible.
+    /// Returns the remedies that may help. The second argument holds the upgrades to newer versions
+    /// that are possible.
     pub(crate) remedies: fn(&Question, &[Remedy]) -> Vec<Remedy>,
     /// Adds the commands of one random schedule of this class to the builder.
     pub(crate) draw: fn(&mut ScheduleBuilder),

@@ -1,11 +1,13 @@
 //! Explains why a cluster split, by simulating its configuration under every class of fault.
 //!
-//! A [`Fault`] is a class of schedules with one cause, and a seed selects one schedule from it. Each class is run with many seeds, and the
-//! classes are then ranked by how well they fit the observed symptom. The criteria are, in order:
+//! A [`Fault`] is a class of schedules with one cause, and a seed selects one schedule from it.
+//! Each class is run with many seeds, and the classes are then ranked by how well they fit the
+//! observed symptom. The criteria are, in order:
 //!
 //! 1. whether a capture or a journal supports the cause;
 //! 2. whether the symptom occurs at all;
-//! 3. whether it comes and goes with a fixed configuration, which is the usual reason to ask ([`Question::steady`] reverses this);
+//! 3. whether it comes and goes with a fixed configuration, which is the usual reason to ask
+//!    ([`Question::steady`] reverses this);
 //! 4. with knet, how many public reports had this cause;
 //! 5. whether the fault singles out the affected node;
 //! 6. how ordinary the fault is;
@@ -45,10 +47,12 @@ pub(crate) use symptom::Symptom;
 use cache::ResultCache;
 use pool::{Job, Progress};
 
-/// A symptom counts as intermittent if it occurs in this many runs per thousand. With fewer it is absent, with more it is permanent.
+/// A symptom counts as intermittent if it occurs in this many runs per thousand. With fewer it is
+/// absent, with more it is permanent.
 const VARIES: std::ops::RangeInclusive<u64> = 20..=980;
 
-/// A permanent misconfiguration isn't simulated further once this many schedules have all had the same effects.
+/// A permanent misconfiguration isn't simulated further once this many schedules have all had the
+/// same effects.
 const CERTAIN: u64 = 12;
 
 /// What to simulate: a cluster, the symptom to explain, and how many schedules to run.
@@ -72,11 +76,14 @@ pub(crate) struct Question {
     pub(crate) supported: Vec<&'static Cause>,
     /// Causes that are ruled out by evidence.
     pub(crate) ruled_out: Vec<&'static Cause>,
-    /// The number of schedules for each class of fault, before it is divided by the cost of the class's cause.
+    /// The number of schedules for each class of fault, before it is divided by the cost of the
+    /// class's cause.
     pub(crate) seeds: u64,
-    /// Stop after twelve schedules of a permanent misconfiguration if they all have the same effects. Default false.
+    /// Stop after twelve schedules of a permanent misconfiguration if they all have the same
+    /// effects. Default false.
     pub(crate) stops_early: bool,
-    /// The minimum number of schedules, over all classes, with which the combined remedies are proven.
+    /// The minimum number of schedules, over all classes, with which the combined remedies are
+    /// proven.
     pub(crate) proof: u64,
 }
 
@@ -85,11 +92,12 @@ pub(crate) struct Question {
 pub(crate) struct Answer {
     /// The output of the tools without any fault.
     pub(crate) baseline: Outcome,
-    /// The files alone cause the split: the nodes don't all get together even without a fault. In that case no fault is
-    /// simulated, because its effects couldn't be distinguished from those of the files.
+    /// The files alone cause the split: the nodes don't all get together even without a fault. In
+    /// that case no fault is simulated, because its effects couldn't be distinguished from those of
+    /// the files.
     pub(crate) by_itself: bool,
-    /// Classes of fault that show the symptom, the best explanation first. This and the following fields are empty if `by_itself`
-    /// is true.
+    /// Classes of fault that show the symptom, the best explanation first. This and the following
+    /// fields are empty if `by_itself` is true.
     pub(crate) ranked: Vec<Ranked>,
     /// Classes that never show the symptom.
     pub(crate) unable: Vec<(&'static Fault, FaultSummary)>,
@@ -192,7 +200,8 @@ impl Question {
         machines.any(|machine| machine.config().cmap.text("quorum.device.model").is_some())
     }
 
-    /// Returns the output of the tools when all nodes start and nothing happens, and whether all are together then.
+    /// Returns the output of the tools when all nodes start and nothing happens, and whether all
+    /// are together then.
     pub(crate) fn without_fault(&self) -> (Outcome, bool) {
         let mut builder = builder::ScheduleBuilder::new(self, 0);
         builder.start_all();
@@ -220,7 +229,8 @@ impl Question {
         (case, run)
     }
 
-    /// Returns the question for the same cluster with these remedies applied to its files and versions.
+    /// Returns the question for the same cluster with these remedies applied to its files and
+    /// versions.
     fn with(&self, remedies: &[Remedy]) -> Self {
         let asked = remedies.iter().fold(self.clone(), |asked, remedy| {
             remedy.apply_to_question(&asked)
@@ -233,8 +243,8 @@ impl Question {
     }
 }
 
-/// Ranks the causes, without details. `progress` is called from any thread with the number of finished runs and the total known so
-/// far. Equal questions have equal answers.
+/// Ranks the causes, without details. `progress` is called from any thread with the number of
+/// finished runs and the total known so far. Equal questions have equal answers.
 pub(crate) fn rank(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Ranking {
     ranking(
         question,
@@ -268,7 +278,8 @@ fn ranking(question: &Question, progress: &Progress<'_>, cache: &mut ResultCache
     }
 }
 
-/// Runs the schedules of each class. With `stops_early`, a misconfiguration whose first schedules all agree isn't run further.
+/// Runs the schedules of each class. With `stops_early`, a misconfiguration whose first schedules
+/// all agree isn't run further.
 fn summaries(
     question: &Question,
     faults: &[&'static Fault],
@@ -297,7 +308,8 @@ fn summaries(
     summaries
 }
 
-/// Answers a question in full: with the shortest schedule of each class, and all remedies, proven. `progress` is called as by [`rank`].
+/// Answers a question in full: with the shortest schedule of each class, and all remedies, proven.
+/// `progress` is called as by [`rank`].
 pub(crate) fn explain(question: &Question, progress: &(dyn Fn(u64, u64) + Sync)) -> Answer {
     let (progress, mut cache) = (Progress::new(progress), ResultCache::default());
     let Ranking {
@@ -346,7 +358,8 @@ fn fit(question: &Question, fault: &Fault, summary: &FaultSummary) -> impl Ord +
             0
         },
         singles_out(question, fault),
-        // A fault that ends the daemon explains a node that is alone less well, so it ranks as a mishap even if it is ordinary.
+        // A fault that ends the daemon explains a node that is alone less well, so it ranks as a
+        // mishap even if it is ordinary.
         std::cmp::Reverse(match fault.circumstance {
             Circumstance::Ordinary if is_ended => Circumstance::Mishap,
             circumstance => circumstance,
@@ -430,7 +443,8 @@ fn ranked_of(question: &Question, fault: &'static Fault, summary: FaultSummary) 
     }
 }
 
-/// Runs every class again with all preventive remedies. Faults with differing files are left out, as the files are then the same.
+/// Runs every class again with all preventive remedies. Faults with differing files are left out,
+/// as the files are then the same.
 fn remedied<'a>(
     question: &Question,
     summaries: impl Iterator<Item = &'a (&'static Fault, FaultSummary)>,

@@ -1,7 +1,7 @@
 //! Runs schedules in parallel on all cores.
 //!
-//! The jobs are divided into chunks of seeds, whose results are merged in a fixed order. So the results don't depend on the number of
-//! cores.
+//! The jobs are divided into chunks of seeds, whose results are merged in a fixed order. So the
+//! results don't depend on the number of cores.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,6 +1,7 @@
 //! The remedies that `explain` can recommend, and how each is applied to a simulation.
 //!
-//! A remedy changes the files, the version or the schedule. It is only recommended if the same schedules have a better outcome with it.
+//! A remedy changes the files, the version or the schedule. It is only recommended if the same
+//! schedules have a better outcome with it.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -247,7 +248,8 @@ impl Remedy {
     }
 }
 
-/// Returns the script with a start for each daemon that failed in a run; `None` if there is nothing to add.
+/// Returns the script with a start for each daemon that failed in a run; `None` if there is nothing
+/// to add.
 pub(crate) fn script_with_restarts(case: &Case, timeline: &Timeline) -> Option<Script> {
     let mut starts = Vec::new();
     for lane in &timeline.lanes {
@@ -301,7 +303,8 @@ fn wait_for_address(case: &mut Case) {
         .max(last_command(&case.script) + Duration::from_secs(5));
 }
 
-/// Returns the commands that remove each second owner of an address, and flush all neighbour tables.
+/// Returns the commands that remove each second owner of an address, and flush all neighbour
+/// tables.
 fn without_owner(case: &Case) -> Vec<ScriptCommand> {
     let owners = case.script.iter().filter_map(|(_, command)| match command {
         ScriptCommand::Twin { of, on: true } => Some(*of),

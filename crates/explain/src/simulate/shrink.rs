@@ -1,6 +1,7 @@
 //! Simplifies a schedule for use as an example in the report.
 //!
-//! It drops commands, moves them earlier and rounds their times, and keeps each change only if the run still has the same effect.
+//! It drops commands, moves them earlier and rounds their times, and keeps each change only if the
+//! run still has the same effect.
 
 use std::cell::RefCell;
 use std::mem::discriminant;
@@ -58,7 +59,8 @@ fn drop_commands(best: &mut Case, same: &impl Fn(&Case) -> bool) {
     let mut index = 0;
     while index < best.script.len() {
         let (at, command) = &best.script[index];
-        // Paths that are cut at the same time are one fault; cutting one direction less would be a different fault.
+        // Paths that are cut at the same time are one fault; cutting one direction less would be a
+        // different fault.
         let alike = |(other, tried): &(Instant, ScriptCommand)| {
             other == at && discriminant(tried) == discriminant(command)
         };

@@ -81,7 +81,8 @@ impl FaultSummary {
     }
 }
 
-/// Runs a range of seeds with remedies applied. `question` must already include the remedies' files and versions.
+/// Runs a range of seeds with remedies applied. `question` must already include the remedies' files
+/// and versions.
 pub(crate) fn count(
     question: &Question,
     fault: &Fault,
@@ -111,7 +112,8 @@ pub(crate) fn count(
             })
         };
         let mut known = get(&case);
-        // A restart changes the schedule, and the daemon may fail again, so repeat until no restart is added.
+        // A restart changes the schedule, and the daemon may fail again, so repeat until no restart
+        // is added.
         if remedies.contains(&Remedy::RestartOnFailure) {
             for _ in 0..RESTARTS_MAX {
                 let Some(script) = known.restarted.take() else {

@@ -1,4 +1,5 @@
-//! The symptoms that a user can ask about with `--symptom`, and the test for each in the outcome of a simulation.
+//! The symptoms that a user can ask about with `--symptom`, and the test for each in the outcome of
+//! a simulation.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,7 +11,8 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "kind", content = "node")]
 pub(crate) enum Symptom {
-    /// `alone=N`: the others are together without this node, which shows only itself, nothing or an old view.
+    /// `alone=N`: the others are together without this node, which shows only itself, nothing or an
+    /// old view.
     Alone(u32),
     /// `dead=N`: this node's daemon exited by itself.
     Dead(u32),
@@ -23,7 +25,8 @@ pub(crate) enum Symptom {
 }
 
 impl Symptom {
-    /// Parses a symptom; `number` resolves the name of a machine. Returns `None` if the text isn't a symptom.
+    /// Parses a symptom; `number` resolves the name of a machine. Returns `None` if the text isn't
+    /// a symptom.
     pub(crate) fn parse<E>(
         text: &str,
         number: impl Fn(&str) -> Result<u32, E>,

@@ -1,4 +1,5 @@
-//! Archives that `ringwright collect` has written on real corosync 3.1.7, recorded with `python3 benches/scripts/unseen record --collect` of commit 7d43e271.
+//! Archives that `ringwright collect` has written on real corosync 3.1.7, recorded with
+//! `python3 benches/scripts/unseen record --collect` of commit 7d43e271.
 
 use std::path::Path;
 

@@ -1,4 +1,5 @@
-//! Damages the recorded faults as people do when they paste them. The answer may become less sure, but it must not mislead.
+//! Damages the recorded faults as people do when they paste them. The answer may become less sure,
+//! but it must not mislead.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -134,7 +135,8 @@ impl Patterns {
         chosen
     }
 
-    /// Returns what is misleading about the answer for damaged files, compared with the answer for the whole files.
+    /// Returns what is misleading about the answer for damaged files, compared with the answer for
+    /// the whole files.
     fn misleading(&self, whole: &Answer, damaged: &Result<Answer, &str>) -> Option<&'static str> {
         let damaged = match damaged {
             Ok(answer) => answer,
@@ -143,7 +145,8 @@ impl Patterns {
         if damaged.cause.starts_with("No fault") {
             return Some("no fault");
         }
-        // Two recordings have a second true answer: an agent fails beside the lost node, and the clone of n3 calls itself n4.
+        // Two recordings have a second true answer: an agent fails beside the lost node, and the
+        // clone of n3 calls itself n4.
         if [
             ("not fenced", "The agent of"),
             ("Two machines", "Two machines run as n4"),
@@ -163,7 +166,8 @@ impl Patterns {
     }
 }
 
-/// Damages each recorded fault with each of these seeds. Up to `tolerated` answers may blame another node, but none of them with certainty.
+/// Damages each recorded fault with each of these seeds. Up to `tolerated` answers may blame
+/// another node, but none of them with certainty.
 fn assert_no_damage_misleads(seeds: std::ops::Range<u8>, tolerated: usize) {
     let (patterns, mut wrong, mut count) = (Patterns::new(), Vec::new(), 0);
     for ((directory, _), index) in faults().zip(0..) {
@@ -210,6 +214,7 @@ fn damaged_evidence_does_not_mislead() {
 #[test]
 #[ignore = "long: damages each recording 100 times"]
 fn long_damaged_evidence_does_not_mislead() {
-    // A known limit: a dropped line can turn a log into that of another fault, and nothing shows that a line is missing.
+    // A known limit: a dropped line can turn a log into that of another fault, and nothing shows
+    // that a line is missing.
     assert_no_damage_misleads(6..106, 10);
 }

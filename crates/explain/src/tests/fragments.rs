@@ -95,7 +95,8 @@ fn an_excerpt_gets_a_true_reading_and_a_command() {
     }
 }
 
-/// Each node has printed its status, so both run. Confirming that one of them is off would let both write.
+/// Each node has printed its status, so both run. Confirming that one of them is off would let both
+/// write.
 #[test]
 fn nodes_that_call_each_other_unclean_are_not_confirmed_as_off() {
     let status = |own: &str, other: &str| {

@@ -1,4 +1,5 @@
-//! Messages that earlier versions misread, as corosync 3.1.7 wrote them under known faults and on healthy clusters.
+//! Messages that earlier versions misread, as corosync 3.1.7 wrote them under known faults and on
+//! healthy clusters.
 
 use super::{first, text};
 use crate::answer::Confidence;

@@ -1,4 +1,5 @@
-//! Faults of real clusters with the expected answers: three hosts with corosync 3.1.7, and messages of older versions.
+//! Faults of real clusters with the expected answers: three hosts with corosync 3.1.7, and messages
+//! of older versions.
 
 mod collected;
 mod damaged;
@@ -21,7 +22,8 @@ fn answers(input: Input, cluster: &ClusterConfigs) -> Vec<Answer> {
     crate::causes::in_logs(input, cluster, None, &OtherClaims::default()).0
 }
 
-/// Recorded faults, each with the answers to all of its files, to the log of n1 alone, and to that of n3 alone.
+/// Recorded faults, each with the answers to all of its files, to the log of n1 alone, and to that
+/// of n3 alone.
 fn faults() -> impl Iterator<Item = (PathBuf, [&'static str; 3])> {
     let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/logs");
     let lines = include_str!("../../tests/data/logs/answers.txt").lines();
@@ -92,8 +94,8 @@ pub(super) fn text(text: &str) -> Vec<Answer> {
     answers(input, &ClusterConfigs::default())
 }
 
-/// Explains every recorded fault after a change of its logs and outputs, and checks that the answer is the same. `change` gets a file's
-/// path and its text, and returns the texts to read instead.
+/// Explains every recorded fault after a change of its logs and outputs, and checks that the answer
+/// is the same. `change` gets a file's path and its text, and returns the texts to read instead.
 fn assert_same_answers(change: impl Fn(&Path, &str) -> Vec<String>) {
     let mut wrong = Vec::new();
     for (dir, [wanted, ..]) in faults().filter(|(dir, _)| dir.join("n1.log").exists()) {

@@ -42,7 +42,8 @@ fn explain(dir: &Path, change: impl Fn(&Path, String) -> String) -> (Vec<Answer>
     )
 }
 
-/// The lines with which an incident begins on its own host. Each of them would be a cause, had it not been mended.
+/// The lines with which an incident begins on its own host. Each of them would be a cause, had it
+/// not been mended.
 const MENDED: [&str; 7] = [
     "kernel: Out of memory: Killed process 7 (corosync)",
     "kernel: e1000e 0000:00:19.0 eno1: Detected Hardware Unit Hang:",
@@ -53,7 +54,8 @@ const MENDED: [&str; 7] = [
     "pacemaker-schedulerd[8]: warning: Unexpected result (not running) was recorded for monitor of web on n1 at Jan  1",
 ];
 
-/// Returns a host's lines about an incident that ends at this time, in which the `victim` has left the ring and come back.
+/// Returns a host's lines about an incident that ends at this time, in which the `victim` has left
+/// the ring and come back.
 fn mended_incident(host: &str, (victim, cause): (u32, &str), end: f64) -> String {
     let line =
         |before: f64, text: &str| format!("{} {host} {text}\n", Moment(end - before).dated());

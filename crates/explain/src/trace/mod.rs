@@ -1,4 +1,5 @@
-//! Reads what a cluster did: `decode` reads packet captures, and `journal` replays a node's journal.
+//! Reads what a cluster did: `decode` reads packet captures, and `journal` replays a node's
+//! journal.
 #![expect(
     missing_docs,
     clippy::missing_panics_doc,

@@ -38,7 +38,8 @@ fn start(me: u32, seed: u64) -> Start {
     }
 }
 
-/// Runs three nodes for `events` events, dropping every `loss`th datagram, and records the first node.
+/// Runs three nodes for `events` events, dropping every `loss`th datagram, and records the first
+/// node.
 pub(crate) fn recorded(seed: u64, events: usize, loss: usize) -> Recorded {
     let mut nodes: Vec<_> = (1..=3)
         .map(|me| start(me, seed).setup().start(Instant::ZERO).unwrap())

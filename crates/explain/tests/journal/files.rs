@@ -271,7 +271,8 @@ async fn a_failed_disk_only_ends_the_journal() {
         let path = directory.path().join("j");
         let journal = Journal::create(&path, 0).unwrap();
         let test = 4;
-        // Move the directory away in one step, whatever the writer is doing: the next part cannot be created.
+        // Move the directory away in one step, whatever the writer is doing: the next part cannot
+        // be created.
         let elsewhere = tempfile::tempdir().unwrap();
         fs::rename(directory.path(), elsewhere.path().join("gone")).unwrap();
         let one = start(test, 1, Some(journal));

@@ -1,4 +1,5 @@
-//! Runs the journal fuzzer's corpus and random mutations of it, as regression tests for its findings.
+//! Runs the journal fuzzer's corpus and random mutations of it, as regression tests for its
+//! findings.
 
 use std::path::Path;
 

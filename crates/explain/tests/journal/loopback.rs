@@ -22,7 +22,8 @@ pub(crate) fn config(me: u8) -> Config {
     Config::new(u32::from(me), 1..=3).with_timing(Timing::resolve(&keys, 3).unwrap())
 }
 
-/// Returns the transport of node `me`. The test's number and the process id make its addresses unique.
+/// Returns the transport of node `me`. The test's number and the process id make its addresses
+/// unique.
 pub(crate) fn udp(test: u8, me: u8) -> Udp {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let address = |id| Ipv4Addr::new(127, high, low, test * 10 + id).into();

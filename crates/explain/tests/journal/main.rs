@@ -1,4 +1,5 @@
-//! Journals: written records can be read, a replay matches the recording, and damage is reported with its position.
+//! Journals: written records can be read, a replay matches the recording, and damage is reported
+//! with its position.
 
 mod cluster;
 mod damage;

@@ -15,8 +15,8 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_ringwright-lab");
 /// The corosync.conf of the report that this project began with.
 const REPORT: &str = include_str!("../../../step/src/scenario/conf/report.conf");
 
-/// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit status, the output, the errors and
-/// the directory.
+/// Runs `bench convergence` in a directory in which `my.conf` has this content. Returns the exit
+/// status, the output, the errors and the directory.
 fn convergence(conf: &str, args: &str) -> (i32, String, String, tempfile::TempDir) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     fs::write(dir.path().join("my.conf"), conf).expect("a writable directory");
@@ -223,7 +223,8 @@ fn a_file_for_corosync_2_is_simulated_and_its_consensus_follows_the_token() {
     }
 }
 
-/// Asks for timers, with three logs of 100 days in which n1 has had stalls of 6 s and 20 s. Returns the exit status and the text.
+/// Asks for timers, with three logs of 100 days in which n1 has had stalls of 6 s and 20 s. Returns
+/// the exit status and the text.
 fn timers(args: &str) -> (i32, String) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let stall = |ms| {

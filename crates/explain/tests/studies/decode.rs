@@ -423,7 +423,8 @@ fn closed_output_ends_program_quietly() {
     assert_eq!(text(&output.stdout).lines().count(), 1);
 }
 
-/// Writes a recording with changed frames; drops those for which `change` returns false. Frames are numbered from 1.
+/// Writes a recording with changed frames; drops those for which `change` returns false. Frames are
+/// numbered from 1.
 fn changed(name: &str, change: impl Fn(usize, &mut Vec<u8>) -> bool) -> tempfile::NamedTempFile {
     let pcap = std::fs::read(recording(name)).unwrap();
     let (header, mut rest) = pcap.split_at(24);

@@ -1,12 +1,14 @@
 //! Counts how many of the real programs' messages the dictionary explains.
 //!
-//! A compiled program doesn't say which level a message has, so this takes every text in it that sounds like a warning.
+//! A compiled program doesn't say which level a message has, so this takes every text in it that
+//! sounds like a warning.
 
 use std::path::{Path, PathBuf};
 
 use ringwright_explain::logs::known::{KnownMessage, is_alarming};
 
-/// Returns the messages in a program that sound like warnings, with examples in place of their formats.
+/// Returns the messages in a program that sound like warnings, with examples in place of their
+/// formats.
 fn warnings_in(path: &Path) -> Vec<String> {
     let bytes = std::fs::read(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     let texts = bytes
@@ -26,7 +28,8 @@ fn warnings_in(path: &Path) -> Vec<String> {
         .collect()
 }
 
-/// `PACKAGES` names a directory with unpacked packages of another version, to count those instead of the installed programs.
+/// `PACKAGES` names a directory with unpacked packages of another version, to count those instead
+/// of the installed programs.
 #[test]
 #[ignore = "reads the installed corosync, libknet, corosync-qdevice, corosync-qnetd and sbd"]
 fn the_dictionary_covers_the_messages_of_the_real_programs() {

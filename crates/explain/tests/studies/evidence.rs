@@ -1,4 +1,5 @@
-//! `ringwright explain --capture` on captures of real corosync 3.1.7, three hosts on a bridge, most with token 1000 ms.
+//! `ringwright explain --capture` on captures of real corosync 3.1.7, three hosts on a bridge, most
+//! with token 1000 ms.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -72,7 +73,8 @@ const CAPTURES: [(&str, &str); 10] = [
     ("twin", "A- B+ C? D- E? F- G- H-"),
 ];
 
-/// Excerpts of captures of the same faults over knet. The expected evidence is the same as without knet.
+/// Excerpts of captures of the same faults over knet. The expected evidence is the same as without
+/// knet.
 const KNET_CAPTURES: [(&str, &str); 9] = [
     ("knet_deaf", "A- B- C+ D- E? F- G- H-"),
     ("knet_mute", "A- B- C+ D- E? F- G- H-"),

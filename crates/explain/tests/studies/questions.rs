@@ -1,4 +1,5 @@
-//! Checks that docs/diagnosing/questions.md shows the output of `ringwright explain`, and that each answer fits a terminal.
+//! Checks that docs/diagnosing/questions.md shows the output of `ringwright explain`, and that each
+//! answer fits a terminal.
 //!
 //! `INSTA_UPDATE=always` rewrites the answers, as it does all recorded outputs.
 

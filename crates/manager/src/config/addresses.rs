@@ -1,6 +1,7 @@
 //! Checks the floating addresses in a configuration.
 //!
-//! An address is refused if it is malformed, if it is a node's own address, or if another resource has it too.
+//! An address is refused if it is malformed, if it is a node's own address, or if another resource
+//! has it too.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -24,7 +25,8 @@ pub(crate) fn parse_address(text: &str) -> Option<IpAddr> {
     address.parse().ok().map(|ip: IpAddr| ip.to_canonical())
 }
 
-/// Returns why `text` can't be used as a host's address, if it can't. `prefix` is the parameter `cidr_netmask`.
+/// Returns why `text` can't be used as a host's address, if it can't. `prefix` is the parameter
+/// `cidr_netmask`.
 fn value_error(text: &str, prefix: Option<&str>) -> Option<&'static str> {
     let Ok(ip) = text.trim().parse::<IpAddr>() else {
         return Some("not an IP address");
@@ -74,8 +76,9 @@ fn value_errors<'a>(cib: &'a Cib, primitive: &'a Primitive) -> Vec<String> {
             let why = value_error(value, set.get("cidr_netmask"))?;
             Some(format!("{id}: {parameter}={value}: {why}"))
         });
-        // On `lo`, the host would answer for every address of an IPv4 prefix, but a lease covers only one address. The servers behind a
-        // load balancer (`lvs_support`) do need that interface.
+        // On `lo`, the host would answer for every address of an IPv4 prefix, but a lease covers
+        // only one address. The servers behind a load balancer (`lvs_support`) do need that
+        // interface.
         let is_on_loopback = set.get("nic") == Some("lo") && set.get("lvs_support").is_none();
         let is_single = matches!(set.get("cidr_netmask"), Some("32" | "255.255.255.255"));
         let is_ipv4 = value.and_then(parse_address).is_some_and(|ip| ip.is_ipv4());
@@ -90,7 +93,8 @@ fn value_errors<'a>(cib: &'a Cib, primitive: &'a Primitive) -> Vec<String> {
     found.into_iter().collect()
 }
 
-/// Returns the primitive or template that defines an address, and the parameter that holds it; `None` for other agents.
+/// Returns the primitive or template that defines an address, and the parameter that holds it;
+/// `None` for other agents.
 fn definition<'a>(cib: &'a Cib, primitive: &'a Primitive) -> Option<(&'a Primitive, &'static str)> {
     let template = primitive.attrs.get("template");
     let template = template.and_then(|id| cib.templates.iter().find(|t| t.attrs.id() == id));
@@ -102,7 +106,8 @@ fn definition<'a>(cib: &'a Cib, primitive: &'a Primitive) -> Option<(&'a Primiti
     Some((definition, agent.1))
 }
 
-/// Returns all floating addresses that a resource may have. There can be several if rules choose between sets of parameters.
+/// Returns all floating addresses that a resource may have. There can be several if rules choose
+/// between sets of parameters.
 pub(crate) fn floating_addresses(cib: &Cib, primitive: &Primitive) -> BTreeSet<IpAddr> {
     let Some((definition, parameter)) = definition(cib, primitive) else {
         return BTreeSet::new();
@@ -119,8 +124,8 @@ pub(crate) fn floating_addresses(cib: &Cib, primitive: &Primitive) -> BTreeSet<I
     }
 }
 
-/// Returns a reason for each floating address that is invalid or already in use. `hosts` are the addresses in the nodelist, with their
-/// nodes' names.
+/// Returns a reason for each floating address that is invalid or already in use. `hosts` are the
+/// addresses in the nodelist, with their nodes' names.
 pub(crate) fn refusals(cib: &Cib, hosts: &BTreeMap<IpAddr, String>) -> Vec<String> {
     let mut resources = BTreeMap::new();
     let mut reasons = Vec::new();

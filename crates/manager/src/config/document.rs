@@ -1,4 +1,5 @@
-//! Checks on a new configuration as a document: its size, version numbers, ids, node names, and the roles and scores of constraints.
+//! Checks on a new configuration as a document: its size, version numbers, ids, node names, and the
+//! roles and scores of constraints.
 //!
 //! `plan::changes` runs these checks before it sends a change to the other members.
 
@@ -13,8 +14,8 @@ use ringwright_scheduler::cib::{Constraint, Node};
 use super::stored_cib::{CibVersion, StoredCib};
 use crate::NodeId;
 
-/// The maximum size of a configuration, in bytes. It is limited because every member has to parse it and plan with it between two visits of
-/// the token.
+/// The maximum size of a configuration, in bytes. It is limited because every member has to parse
+/// it and plan with it between two visits of the token.
 pub const CIB_MAX: usize = 1 << 20;
 
 /// Maximum of `admin_epoch`, `epoch` and `num_updates`, so that they can still increase.
@@ -53,8 +54,8 @@ pub(crate) fn refusals(config: &StoredCib) -> Vec<String> {
     reasons
 }
 
-/// Describes nodes whose name in the configuration differs both from corosync.conf (`listed`) and from the name they run under (`running`).
-/// Constraints that use such a name would never match.
+/// Describes nodes whose name in the configuration differs both from corosync.conf (`listed`) and
+/// from the name they run under (`running`). Constraints that use such a name would never match.
 pub(crate) fn misnamed_nodes(
     config: &StoredCib,
     listed: &BTreeMap<NodeId, String>,

@@ -1,5 +1,5 @@
-//! The cluster options that the manager needs after every input. They are parsed once, when a [`StoredCib`](super::stored_cib::StoredCib)
-//! is created.
+//! The cluster options that the manager needs after every input. They are parsed once, when a
+//! [`StoredCib`](super::stored_cib::StoredCib) is created.
 
 use core::time::Duration;
 
@@ -14,7 +14,8 @@ use ringwright_scheduler::cib::value::{Strictness, parse_bool, parse_duration};
 pub(crate) struct FrequentOptions {
     /// False if `ringwright-lease` is set to false.
     pub(super) has_leases: bool,
-    /// The length that `ringwright-lease` sets; `None` if leases are off, or if the members choose the length.
+    /// The length that `ringwright-lease` sets; `None` if leases are off, or if the members choose
+    /// the length.
     pub(crate) lease: Option<Duration>,
     /// True if `no-quorum-policy` is `ignore`.
     pub(crate) ignores_quorum: bool,

@@ -1,7 +1,8 @@
-//! The cluster's configuration (the CIB without its status) as the manager keeps it, and queries on it.
+//! The cluster's configuration (the CIB without its status) as the manager keeps it, and queries on
+//! it.
 //!
-//! `stored_cib` is the type that every node stores and replicates. `document` and `owners` check a new configuration. The other modules
-//! answer questions about resources, leases and fencing.
+//! `stored_cib` is the type that every node stores and replicates. `document` and `owners` check a
+//! new configuration. The other modules answer questions about resources, leases and fencing.
 
 pub(crate) mod addresses;
 pub(crate) mod document;

@@ -17,8 +17,9 @@ pub(crate) fn has_leases(config: &StoredCib) -> bool {
     config.frequent().has_leases
 }
 
-/// Returns `stonith-watchdog-timeout`, the time after which a lost node has been reset by its watchdog, or `None` if watchdogs don't fence.
-/// They can only fence if a partition without quorum stops its services.
+/// Returns `stonith-watchdog-timeout`, the time after which a lost node has been reset by its
+/// watchdog, or `None` if watchdogs don't fence. They can only fence if a partition without quorum
+/// stops its services.
 pub(crate) fn watchdog_timeout(config: &StoredCib) -> Option<Duration> {
     let timeout = config.frequent().watchdog_timeout;
     (!timeout.is_zero() && is_fencing_enabled(config) && stops_without_quorum(config))

@@ -1,7 +1,8 @@
 //! Sorts the configured resources into those that are held on a lease and ordinary services.
 //!
-//! The result is computed once for each configuration. It also decides the ring's failure detection: a cluster with services needs
-//! corosync's long timeouts, because a membership change may restart a service.
+//! The result is computed once for each configuration. It also decides the ring's failure
+//! detection: a cluster with services needs corosync's long timeouts, because a membership change
+//! may restart a service.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -16,12 +17,14 @@ use super::primitives::PrimitiveIndex;
 /// Which resources of a configuration are held on a lease, and whether there are other services.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ResourceKinds {
-    /// Addresses that hosts use as their default source address (`ocf:heartbeat:IPsrcaddr`). They get no lease by default: when such an
-    /// address disappears, the kernel removes the routes that use it, which cuts the host off.
+    /// Addresses that hosts use as their default source address (`ocf:heartbeat:IPsrcaddr`). They
+    /// get no lease by default: when such an address disappears, the kernel removes the routes that
+    /// use it, which cuts the host off.
     source_addresses: BTreeSet<IpAddr>,
     /// The ids of the primitives that are held on a lease, unless leases are turned off.
     pub(crate) leased: BTreeSet<String>,
-    /// True if there is a resource that a new ring may stop or restart: anything but leases, health checks and fence devices.
+    /// True if there is a resource that a new ring may stop or restart: anything but leases, health
+    /// checks and fence devices.
     pub(crate) has_services: bool,
 }
 
@@ -42,7 +45,8 @@ impl ResourceKinds {
                 continue;
             };
             let is_leased = index.get(primitive.attrs.id()).and_then(|info| info.lease);
-            // The meta-attribute decides. Without it, floating addresses are leased, except source addresses.
+            // The meta-attribute decides. Without it, floating addresses are leased, except source
+            // addresses.
             if is_leased
                 .unwrap_or_else(|| agent.is_address() && !found.is_source_address(cib, primitive))
             {
@@ -56,7 +60,8 @@ impl ResourceKinds {
 
     /// Returns true if hosts send from the address of this resource by default.
     pub(crate) fn is_source_address(&self, cib: &Cib, primitive: &Primitive) -> bool {
-        // Every plan asks this about every resource. Source addresses are rare, so the cheap test comes first.
+        // Every plan asks this about every resource. Source addresses are rare, so the cheap test
+        // comes first.
         !self.source_addresses.is_empty()
             && !self
                 .source_addresses

@@ -1,5 +1,5 @@
-//! The configuration that every node stores on disk and that the members replicate: the CIB's text, its version, and the last quorate ring
-//! that agreed on it.
+//! The configuration that every node stores on disk and that the members replicate: the CIB's text,
+//! its version, and the last quorate ring that agreed on it.
 //!
 //! When members meet, they compare these values to find the newest configuration.
 
@@ -51,24 +51,28 @@ impl CibVersion {
         }
     }
 
-    /// Returns `admin_epoch` and `epoch`, which change only with the configuration and not with the status.
+    /// Returns `admin_epoch` and `epoch`, which change only with the configuration and not with the
+    /// status.
     pub(crate) fn epochs(self) -> (u64, u64) {
         (self.admin_epoch, self.epoch)
     }
 }
 
-/// The configuration part of the CIB (Pacemaker's cluster information base), as every node stores it.
+/// The configuration part of the CIB (Pacemaker's cluster information base), as every node stores
+/// it.
 ///
-/// Configurations are compared first by their *term*, which is the sequence number of the last quorate ring that agreed on them, and then
-/// by their version. The term comes first so that acknowledged changes are never lost: a node that was cut off with a change that no other
-/// node has seen has an older term, however high its version is.
+/// Configurations are compared first by their *term*, which is the sequence number of the last
+/// quorate ring that agreed on them, and then by their version. The term comes first so that
+/// acknowledged changes are never lost: a node that was cut off with a change that no other node
+/// has seen has an older term, however high its version is.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(feature = "snapshot", serde(into = "String", try_from = "String"))]
 pub struct StoredCib {
     /// The id of the cluster that this configuration belongs to; 0 until the first change.
     cluster_id: u64,
-    /// The sequence number of the last quorate ring that agreed on this configuration; 0 if none has.
+    /// The sequence number of the last quorate ring that agreed on this configuration; 0 if none
+    /// has.
     term: u64,
     /// The current version, which may be later than the version written in `text`.
     version: CibVersion,
@@ -86,7 +90,8 @@ pub struct StoredCib {
     frequent: FrequentOptions,
 }
 
-/// Identifies one version of the configuration on disk. A change of the status doesn't change the mark, because the status isn't stored.
+/// Identifies one version of the configuration on disk. A change of the status doesn't change the
+/// mark, because the status isn't stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct ConfigMark {
@@ -111,7 +116,8 @@ impl Eq for StoredCib {}
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DamagedCib {
-    /// The last line, which has the term and the digest, is missing. The file was truncated, or another program wrote it.
+    /// The last line, which has the term and the digest, is missing. The file was truncated, or
+    /// another program wrote it.
     #[error("the last line, which holds the digest, is missing")]
     MissingTrailer,
     /// The digest doesn't match.
@@ -128,8 +134,8 @@ pub enum DamagedCib {
 /// The format of the stored text. A text that names no format has this first format too.
 const FORMAT: &str = "1";
 
-/// The configuration of a new cluster. Like `pcs cluster setup`, it sets a stickiness of 1, so that a resource doesn't move merely because
-/// other resources do.
+/// The configuration of a new cluster. Like `pcs cluster setup`, it sets a stickiness of 1, so that
+/// a resource doesn't move merely because other resources do.
 const EMPTY: &str = "<cib admin_epoch=\"0\" epoch=\"0\" num_updates=\"0\" validate-with=\"pacemaker-3.9\">\
 <configuration><crm_config/><nodes/><resources/><constraints/>\
     <rsc_defaults><meta_attributes id=\"build-resource-defaults\"><nvpair id=\"build-resource-stickiness\" name=\"resource-stickiness\" \
@@ -181,14 +187,16 @@ impl StoredCib {
         Self { cluster_id, ..self }
     }
 
-    /// Returns the id of the cluster that this configuration belongs to. The id is chosen at the first change, or when a quorum first
-    /// agrees on a file that was put in place by hand. It is 0 before that.
+    /// Returns the id of the cluster that this configuration belongs to. The id is chosen at the
+    /// first change, or when a quorum first agrees on a file that was put in place by hand. It is 0
+    /// before that.
     #[must_use]
     pub fn cluster_id(&self) -> u64 {
         self.cluster_id
     }
 
-    /// Sequence number of the quorate ring whose members last agreed on this configuration; 0 if none did.
+    /// Sequence number of the quorate ring whose members last agreed on this configuration; 0 if
+    /// none did.
     #[must_use]
     pub fn term(&self) -> u64 {
         self.term
@@ -243,12 +251,14 @@ impl StoredCib {
         self.primitive(id).is_some_and(|it| it.is_stopped)
     }
 
-    /// Returns a primitive's agent; `None` if there is no such primitive, or its agent has no valid name.
+    /// Returns a primitive's agent; `None` if there is no such primitive, or its agent has no valid
+    /// name.
     pub(crate) fn agent_of(&self, id: &str) -> Option<&Agent> {
         self.primitive(id)?.agent.as_ref()
     }
 
-    /// Returns true if the two configurations differ at most in their nodes, node attributes and cluster options.
+    /// Returns true if the two configurations differ at most in their nodes, node attributes and
+    /// cluster options.
     pub(crate) fn has_same_resources(&self, other: &Self) -> bool {
         let (one, other) = (&self.cib, &other.cib);
         one.resources == other.resources
@@ -276,13 +286,14 @@ impl StoredCib {
         self.cib.option(name)
     }
 
-    /// Returns the effective value of a cluster option, which is its default if it isn't configured.
+    /// Returns the effective value of a cluster option, which is its default if it isn't
+    /// configured.
     pub(crate) fn setting(&self, name: &str) -> Setting<'_> {
         self.cib.setting(name)
     }
 
-    /// Returns the text to write to disk: the document, followed by an XML comment with the term, the version, the cluster id, the
-    /// format and a digest.
+    /// Returns the text to write to disk: the document, followed by an XML comment with the term,
+    /// the version, the cluster id, the format and a digest.
     #[must_use]
     pub fn encode(&self) -> String {
         let CibVersion {
@@ -346,8 +357,8 @@ impl StoredCib {
             .with_cluster_id(Self::cluster_id_in(stored)))
     }
 
-    /// Returns the [cluster id](StoredCib::cluster_id) in the output of [`StoredCib::encode`] without parsing the document, or 0 if there
-    /// is none.
+    /// Returns the [cluster id](StoredCib::cluster_id) in the output of [`StoredCib::encode`]
+    /// without parsing the document, or 0 if there is none.
     #[must_use]
     pub fn cluster_id_in(stored: &str) -> u64 {
         let history = || {
@@ -364,12 +375,14 @@ impl StoredCib {
             .unwrap_or(0)
     }
 
-    /// Returns the key by which configurations are ordered from oldest to newest. The digest only breaks ties.
+    /// Returns the key by which configurations are ordered from oldest to newest. The digest only
+    /// breaks ties.
     pub(crate) fn rank(&self) -> (u64, CibVersion, u64) {
         (self.term, self.version, self.digest)
     }
 
-    /// Returns the mark that identifies this configuration in [`Input::Stored`](crate::Input::Stored).
+    /// Returns the mark that identifies this configuration in
+    /// [`Input::Stored`](crate::Input::Stored).
     #[must_use]
     pub fn mark(&self) -> ConfigMark {
         ConfigMark {
@@ -379,12 +392,14 @@ impl StoredCib {
         }
     }
 
-    /// Returns the same configuration after the quorate ring with sequence number `ring` has agreed on it. That number becomes the term. If
-    /// ring numbers have restarted because all nodes lost their state, the term increases by one instead.
+    /// Returns the same configuration after the quorate ring with sequence number `ring` has agreed
+    /// on it. That number becomes the term. If ring numbers have restarted because all nodes lost
+    /// their state, the term increases by one instead.
     pub(crate) fn agreed_on_ring(&self, ring: u64) -> Self {
         let next = self.term.saturating_add(1);
         let term = if ring < self.term { next } else { ring };
-        // The cluster id comes from the digest, so that the same file, put on several nodes by hand, gives the same id.
+        // The cluster id comes from the digest, so that the same file, put on several nodes by
+        // hand, gives the same id.
         let is_first = self.cluster_id == 0 && self.version.epochs() != (0, 0);
         let history = if is_first {
             self.digest >> 40 | 1

@@ -1,7 +1,9 @@
-//! Handles the inputs from the ring and from the managers' process group, up to the point at which the members have *settled*.
+//! Handles the inputs from the ring and from the managers' process group, up to the point at which
+//! the members have *settled*.
 //!
-//! After each membership change, every member sends a `Hello`. The member with the newest state then sends that state to the others, if it
-//! differs from theirs. From then on the membership is settled, and the module `messages` takes over.
+//! After each membership change, every member sends a `Hello`. The member with the newest state
+//! then sends that state to the others, if it differs from theirs. From then on the membership is
+//! settled, and the module `messages` takes over.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -25,16 +27,17 @@ use crate::sync::message::{GROUP, Hello, Message, PID, PROTOCOL_VERSION, ViewId}
 use crate::sync::pending_changes::ChangeProgress;
 use crate::{Instant, Manager, NodeId};
 
-/// How long a node that starts alone waits for other nodes before it changes anything. If it can join them, it has done so by then. Long
-/// Totem timeouts make the wait longer.
+/// How long a node that starts alone waits for other nodes before it changes anything. If it can
+/// join them, it has done so by then. Long Totem timeouts make the wait longer.
 const STARTUP_WAIT: Duration = Duration::from_secs(10);
 
 impl Manager {
     /// Returns until when this node delays its next plan because it is alone and has no quorum.
     ///
-    /// Without this delay, it would stop services and start them again a moment later: the services that a killed process left running, or
-    /// all services after a short interruption. The delay is safe with fencing, because no service starts elsewhere before twice that time.
-    /// Addresses are not affected, because their leases expire anyway.
+    /// Without this delay, it would stop services and start them again a moment later: the services
+    /// that a killed process left running, or all services after a short interruption. The delay is
+    /// safe with fencing, because no service starts elsewhere before twice that time. Addresses are
+    /// not affected, because their leases expire anyway.
     pub(super) fn join_deadline(&self) -> Option<Instant> {
         let is_alone =
             self.cx.members().len() < 2 && !self.cx.is_quorate() && self.leaving.is_none();
@@ -58,8 +61,9 @@ impl Manager {
         until.filter(|until| self.cx.now < *until)
     }
 
-    /// Takes note of the token's latest visit, which is this node's evidence that the ring is alive. Call this after every input to the
-    /// ring. `vote` is the vote of this node's quorum device, if any.
+    /// Takes note of the token's latest visit, which is this node's evidence that the ring is
+    /// alive. Call this after every input to the ring. `vote` is the vote of this node's quorum
+    /// device, if any.
     pub fn on_visits(&mut self, now: Instant, ring: &Ring, vote: Option<DeviceVote>) {
         let Some(visits) = ring.visits() else {
             return;
@@ -104,7 +108,8 @@ impl Manager {
             ..
         } = configuration;
         self.lease_acks.previous_ring = core::mem::replace(&mut self.cx.ring.id, *ring_id);
-        // A node that is alone may install one ring after another. Only the first of them restarts the wait in `join_deadline`.
+        // A node that is alone may install one ring after another. Only the first of them restarts
+        // the wait in `join_deadline`.
         if self.cx.ring.members.len() > 1 {
             self.cx.ring.since = now;
         }
@@ -124,7 +129,8 @@ impl Manager {
             &self.lease_acks,
         );
         self.network_checks.cancel_all(&mut self.out);
-        // A node that joins may come from a quorate ring that has taken over this node's expired resources.
+        // A node that joins may come from a quorate ring that has taken over this node's expired
+        // resources.
         if !joined.is_empty() {
             self.revocation_nonces.on_joined(now);
             self.resources().give_up_suspended();
@@ -151,8 +157,8 @@ impl Manager {
             && self.cx.dc() == Some(self.cx.me)
             && !self.fencing.spared.is_empty()
         {
-            // A returning corosync node doesn't change the managers' membership, but whether it is online affects fencing. So all members
-            // plan again.
+            // A returning corosync node doesn't change the managers' membership, but whether it is
+            // online affects fencing. So all members plan again.
             self.out.send(&Message::Tick {
                 now: self.cx.unix_seconds(),
             });
@@ -177,17 +183,18 @@ impl Manager {
         }
     }
 
-    /// Sets whether votequorum currently needs a majority of the nodelist's votes. Members acknowledge each other's lease renewals only
-    /// while it does. Default: true.
+    /// Sets whether votequorum currently needs a majority of the nodelist's votes. Members
+    /// acknowledge each other's lease renewals only while it does. Default: true.
     pub fn on_votes(&mut self, needs_majority: bool) {
         self.lease_acks
             .on_votes(&mut self.peer_leases, needs_majority);
     }
 
-    /// Handles a datagram from another node's manager. Returns false if the datagram isn't from a manager.
+    /// Handles a datagram from another node's manager. Returns false if the datagram isn't from a
+    /// manager.
     ///
-    /// A member acknowledges a holder's lease renewals until it puts the holder on its failed list or installs a ring without the holder,
-    /// however long that ring takes to form.
+    /// A member acknowledges a holder's lease renewals until it puts the holder on its failed list
+    /// or installs a ring without the holder, however long that ring takes to form.
     pub fn on_datagram(&mut self, now: Instant, datagram: &[u8], ring: &Ring) -> bool {
         let Some(datagram) = Datagram::decode(datagram) else {
             return false;
@@ -206,14 +213,14 @@ impl Manager {
         true
     }
 
-    /// Updates when each target of a fencing was last heard from. A target that still sends messages from outside the ring gets time to
-    /// rejoin.
+    /// Updates when each target of a fencing was last heard from. A target that still sends
+    /// messages from outside the ring gets time to rejoin.
     pub fn note_last_heard(&mut self, last: impl Fn(NodeId) -> Option<Instant>) {
         self.fencing.note_last_heard(last);
     }
 
-    /// Ends the wait for the managers of nodes that have just joined the ring, if that wait is over, and sends this member's `Hello` if it
-    /// is due.
+    /// Ends the wait for the managers of nodes that have just joined the ring, if that wait is
+    /// over, and sends this member's `Hello` if it is due.
     pub(super) fn end_wait_for_newcomers(&mut self) {
         if self.cx.ring.synchronised {
             let group = self
@@ -267,13 +274,15 @@ impl Manager {
         true
     }
 
-    /// Handles a new membership of the managers' group: drops everything that belonged to the old membership, and starts to settle.
+    /// Handles a new membership of the managers' group: drops everything that belonged to the old
+    /// membership, and starts to settle.
     fn on_members(&mut self, members: Vec<NodeId>, left: &[(NodeId, Reason)]) {
         for (node, reason) in left {
             self.parts.forget(*node);
             self.on_departed(*node, *reason == Reason::Leave);
-            // A manager only leaves the group when its node is about to leave the ring. Until then the node's vote counts, but it stores
-            // nothing, so a minority could acknowledge a change. Therefore the members settle only once the next ring has counted its votes.
+            // A manager only leaves the group when its node is about to leave the ring. Until then
+            // the node's vote counts, but it stores nothing, so a minority could acknowledge a
+            // change. Therefore the members settle only once the next ring has counted its votes.
             if *reason == Reason::Leave && self.cx.ring.members.contains(node) {
                 self.cx.ring.synchronised = false;
             }
@@ -363,7 +372,8 @@ impl Manager {
         }
         let why = match Message::feature_of_hello(bytes) {
             Some(feature) if feature > PROTOCOL_VERSION => {
-                // This node can't take part with newer members. It stops its resources, and the other members continue without it.
+                // This node can't take part with newer members. It stops its resources, and the
+                // other members continue without it.
                 self.planning.transition = None;
                 self.resources().stop_all();
                 "it runs a newer, incompatible version"
@@ -373,7 +383,8 @@ impl Manager {
         self.out.event(Event::Dropped { from, why });
     }
 
-    /// Handles a member's message. Lease policies count at once, and all other messages depend on whether the members have settled.
+    /// Handles a member's message. Lease policies count at once, and all other messages depend on
+    /// whether the members have settled.
     fn on_message(&mut self, from: NodeId, message: Message) {
         match &message {
             Message::Lease(policy) => {
@@ -392,7 +403,8 @@ impl Manager {
         match view.receive(from, message) {
             Received::LastHello => self.choose_state_source(),
             Received::QuorateHello => {
-                // The sender was quorate all along, so it has the newest configuration, and there is no need to wait for newcomers.
+                // The sender was quorate all along, so it has the newest configuration, and there
+                // is no need to wait for newcomers.
                 self.cx.grant_quorum(&mut self.out);
                 self.send_hello();
             }
@@ -406,8 +418,8 @@ impl Manager {
         }
     }
 
-    /// Picks the member with the newest state, once all members have sent their `Hello`. That member sends its state unless all states are
-    /// equal.
+    /// Picks the member with the newest state, once all members have sent their `Hello`. That
+    /// member sends its state unless all states are equal.
     fn choose_state_source(&mut self) {
         let Some(view) = &mut self.cx.view else {
             return;
@@ -440,7 +452,8 @@ impl Manager {
         self.complete_membership_change(owner);
     }
 
-    /// Completes a membership change, now that all members have the same state. `owner` is the member that the state came from.
+    /// Completes a membership change, now that all members have the same state. `owner` is the
+    /// member that the state came from.
     fn complete_membership_change(&mut self, owner: NodeId) {
         let Some(mut view) = self.cx.view.take() else {
             return;
@@ -508,18 +521,22 @@ impl Manager {
             .resend_changes(&self.cx, &self.shared, &mut self.out);
     }
 
-    /// Records that a quorate ring has agreed on the configuration, once all members have reported quorum.
+    /// Records that a quorate ring has agreed on the configuration, once all members have reported
+    /// quorum.
     pub(super) fn begin_term(&mut self) {
-        // A member's report of quorum can wait for the token until after a new ring has lost quorum. The number of a ring without quorum
-        // must not become the term, or this node's configuration could outrank a configuration that a majority has changed since. In
-        // that case this node has already queued `Message::Quorate(false)`, and the term begins when all members report quorum again.
+        // A member's report of quorum can wait for the token until after a new ring has lost
+        // quorum. The number of a ring without quorum must not become the term, or this node's
+        // configuration could outrank a configuration that a majority has changed since. In that
+        // case this node has already queued `Message::Quorate(false)`, and the term begins when all
+        // members report quorum again.
         if self.cx.ring.quorate {
             self.cx.ring.last_quorate = self.cx.ring.id.seq;
             self.shared.config = self.shared.config.agreed_on_ring(self.cx.ring.id.seq);
         }
     }
 
-    /// Tells fencing which members were restarted. Returns the members that kept running although a device reported them fenced.
+    /// Tells fencing which members were restarted. Returns the members that kept running although a
+    /// device reported them fenced.
     fn note_returns(&mut self, view: &View) -> Vec<NodeId> {
         let (found, restarted) = view.survivors_and_restarted(&self.shared);
         for node in &restarted {
@@ -532,8 +549,8 @@ impl Manager {
         found
     }
 
-    /// Makes each member give up the resources that another member has started, or is starting, on a later quorate ring. All members run
-    /// this as they settle.
+    /// Makes each member give up the resources that another member has started, or is starting, on
+    /// a later quorate ring. All members run this as they settle.
     fn drop_superseded(&mut self, hellos: &BTreeMap<NodeId, Hello>) {
         for (node, hello) in hellos {
             for resource in superseded(&self.shared, hello, hellos) {

@@ -1,7 +1,7 @@
 //! Handles the messages that members send once their membership has settled.
 //!
-//! The ring delivers these messages to all members in the same order, so all members change their shared state and their transition in the
-//! same way.
+//! The ring delivers these messages to all members in the same order, so all members change their
+//! shared state and their transition in the same way.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,7 +18,8 @@ use crate::sync::message::Message;
 use crate::{Manager, NodeId};
 
 impl Manager {
-    /// Handles a message in a settled membership. All members see the same messages in the same order.
+    /// Handles a message in a settled membership. All members see the same messages in the same
+    /// order.
     pub(super) fn on_settled_message(&mut self, from: NodeId, message: Message) {
         match message {
             Message::Quorate(quorate) => {
@@ -99,7 +100,8 @@ impl Manager {
         }
     }
 
-    /// Applies a member's report on its resources, and decides whether the current transition can go on.
+    /// Applies a member's report on its resources, and decides whether the current transition can
+    /// go on.
     fn on_report(&mut self, from: NodeId, report: &Report) {
         let was_in_flight = self.cx.end_in_flight(from, report.attempt);
         let unexpected = self.shared.apply_report(from, report);
@@ -147,7 +149,8 @@ impl Manager {
                 .as_ref()
                 .is_some_and(|t| t.abandoned().is_none())
         {
-            // The step was dropped although the transition is still valid. The lease of its start or first monitor had expired.
+            // The step was dropped although the transition is still valid. The lease of its start
+            // or first monitor had expired.
             self.abandon(AbandonReason::StartTooLate);
         }
     }
@@ -162,7 +165,8 @@ impl Manager {
         }
     }
 
-    /// Handles the DC's announcement that the running steps of an abandoned transition shall no longer delay the next plan.
+    /// Handles the DC's announcement that the running steps of an abandoned transition shall no
+    /// longer delay the next plan.
     fn on_proceed(&mut self) {
         self.planning.unfinished.on_announcement();
         if let Some(transition) = self
@@ -175,7 +179,8 @@ impl Manager {
         }
     }
 
-    /// Applies a change that the ring has delivered, and requests a new plan if the change can affect placement.
+    /// Applies a change that the ring has delivered, and requests a new plan if the change can
+    /// affect placement.
     fn on_change(&mut self, from: NodeId, id: u64, change: &Change) {
         if self.planning.must_postpone(&self.cx, &self.shared, change) {
             return self.postpone_cleanup(from, id, change);
@@ -224,7 +229,8 @@ impl Manager {
             Change::Introduce(_) | Change::Forget(_) => {}
         }
         if id != NO_CALLER && !matches!(change, Change::Attribute { .. }) {
-            // An operator's change may have removed the cause of a failed fencing or start, so both are tried again at once.
+            // An operator's change may have removed the cause of a failed fencing or start, so both
+            // are tried again at once.
             self.shared.unfenced.clear();
             self.local.reset_failure_streaks();
         }
@@ -266,7 +272,8 @@ impl Manager {
         if from == self.cx.me {
             self.fencing.forget(attempt);
         }
-        // A node that was fenced and has already rejoined may hold resources again, so the steps after the fencing must not run.
+        // A node that was fenced and has already rejoined may hold resources again, so the steps
+        // after the fencing must not run.
         let is_back = self.cx.members().contains(&target);
         if let Some(step) = step {
             self.planning
@@ -284,8 +291,9 @@ impl Manager {
         }
     }
 
-    /// Handles an operator's confirmation that `target` is off. Its fencing ends, and a fence agent that is still running is cancelled,
-    /// because it could switch the node off after the node has returned.
+    /// Handles an operator's confirmation that `target` is off. Its fencing ends, and a fence agent
+    /// that is still running is cancelled, because it could switch the node off after the node has
+    /// returned.
     fn on_confirmed(&mut self, by: NodeId, target: NodeId) {
         self.fence_recorder().note_confirmed(by, target);
         for step in self.planning.fence_steps(target).collect::<Vec<_>>() {

@@ -1,8 +1,9 @@
 //! Passes each input to the parts of the manager, in the order in which they have to see it.
 //!
-//! A part either has methods of its own, whose arguments name the other state that they use, or it has a *handler*: a struct of references
-//! to that state, which lives for one call. No part calls back into [`Manager`]. This file creates the handlers, except the `Gatekeeper`,
-//! which `work` creates because the job queue is borrowed at the same time.
+//! A part either has methods of its own, whose arguments name the other state that they use, or it
+//! has a *handler*: a struct of references to that state, which lives for one call. No part calls
+//! back into [`Manager`]. This file creates the handlers, except the `Gatekeeper`, which `work`
+//! creates because the job queue is borrowed at the same time.
 
 mod membership;
 mod messages;

@@ -1,4 +1,5 @@
-//! The read-only methods of [`Manager`], which the daemon uses for `status`, metrics and its shutdown.
+//! The read-only methods of [`Manager`], which the daemon uses for `status`, metrics and its
+//! shutdown.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -47,7 +48,8 @@ impl Manager {
         &self.shared
     }
 
-    /// Members of the group, ascending: nodes that run ringwright. Empty before the first membership.
+    /// Members of the group, ascending: nodes that run ringwright. Empty before the first
+    /// membership.
     #[must_use]
     pub fn members(&self) -> &[NodeId] {
         self.cx.members()
@@ -65,13 +67,15 @@ impl Manager {
         self.cx.is_quorate()
     }
 
-    /// Returns the member that tools show as the DC (designated controller), which is the member with the lowest id.
+    /// Returns the member that tools show as the DC (designated controller), which is the member
+    /// with the lowest id.
     #[must_use]
     pub fn dc(&self) -> Option<NodeId> {
         self.cx.dc()
     }
 
-    /// Returns true if a node is online, which means that it is on the ring or in the managers' group.
+    /// Returns true if a node is online, which means that it is on the ring or in the managers'
+    /// group.
     #[must_use]
     pub fn is_online(&self, node: NodeId) -> bool {
         self.cx.is_online(node)
@@ -83,14 +87,14 @@ impl Manager {
         self.planning.transition.as_ref()
     }
 
-    /// Returns the running steps of the current and of earlier transitions. Each has its transition number and step number, and the time at
-    /// which it started.
+    /// Returns the running steps of the current and of earlier transitions. Each has its transition
+    /// number and step number, and the time at which it started.
     pub fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
         self.planning.running()
     }
 
-    /// Returns the actions that began in an earlier membership and are still running. Each has its node, and its resource and operation,
-    /// which are `None` for a fencing.
+    /// Returns the actions that began in an earlier membership and are still running. Each has its
+    /// node, and its resource and operation, which are `None` for a fencing.
     pub fn carried_over(&self) -> impl Iterator<Item = (NodeId, Option<(&str, Operation)>)> {
         let in_flight = self.cx.view.iter().flat_map(|view| &view.in_flight);
         in_flight.map(|((node, _), begun)| {
@@ -107,7 +111,8 @@ impl Manager {
         self.planning.errors.iter().map(String::as_str)
     }
 
-    /// Returns true if nothing is in progress or pending: all actions have ended, and the configuration is stored.
+    /// Returns true if nothing is in progress or pending: all actions have ended, and the
+    /// configuration is stored.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.planning.is_idle() && self.storage.is_stored()
@@ -125,8 +130,8 @@ impl Manager {
         self.leaving.is_some()
     }
 
-    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and its resources run elsewhere. Also
-    /// returns true once it has waited long enough.
+    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and
+    /// its resources run elsewhere. Also returns true once it has waited long enough.
     #[must_use]
     pub fn can_leave(&self) -> bool {
         self.departure().can_leave()
@@ -140,8 +145,8 @@ impl Manager {
 
     /// Returns the CIB in the form that the scheduler gets, for display.
     ///
-    /// Without fencing, it shows a lost node's resources as stopped. After a cleanup, resources that were running are shown as running
-    /// until they are probed again.
+    /// Without fencing, it shows a lost node's resources as stopped. After a cleanup, resources
+    /// that were running are shown as running until they are probed again.
     #[must_use]
     pub fn cib_to_show(&self) -> Cib {
         let mut cib = self.cib();
@@ -149,8 +154,8 @@ impl Manager {
         placement_input(&self.shared, cib, &self.cx.ring.members, &self.unrunnable())
     }
 
-    /// Returns [`Manager::cib_to_show`] with the bans that keep addresses off broken interfaces. Their ids begin with
-    /// [`UNPLUGGED_BAN`](crate::UNPLUGGED_BAN).
+    /// Returns [`Manager::cib_to_show`] with the bans that keep addresses off broken interfaces.
+    /// Their ids begin with [`UNPLUGGED_BAN`](crate::UNPLUGGED_BAN).
     #[must_use]
     pub fn cib_to_place(&self) -> Cib {
         with_bans(&self.shared, self.cib_to_show())
@@ -174,7 +179,8 @@ impl Manager {
         self.cx.is_quorate() && end <= self.leases.last_quorum()
     }
 
-    /// Describes the floating addresses that would conflict with a node's own address if the nodelist were replaced by `new`.
+    /// Describes the floating addresses that would conflict with a node's own address if the
+    /// nodelist were replaced by `new`.
     #[must_use]
     pub fn conflicts(&self, new: impl Into<Nodelist>) -> Vec<String> {
         let cib = self.shared.config.document();
@@ -189,7 +195,8 @@ impl Manager {
         self.leases.held()
     }
 
-    /// Returns the longest lease that any member may hold; `None` if leases are off. See also [`Manager::own_lease_length`].
+    /// Returns the longest lease that any member may hold; `None` if leases are off. See also
+    /// [`Manager::own_lease_length`].
     #[must_use]
     pub fn longest_lease_length(&self) -> Option<Duration> {
         let least = self.lease_policy.lengths.vote_delay;
@@ -203,17 +210,18 @@ impl Manager {
             .own_lease_length(&self.shared, &self.leases)
     }
 
-    /// Returns how long a datagram may be queued behind the ring's messages, so that lease acknowledgements still arrive in time; `None`
-    /// without leases.
+    /// Returns how long a datagram may be queued behind the ring's messages, so that lease
+    /// acknowledgements still arrive in time; `None` without leases.
     ///
-    /// This is a quarter of the shortest lease: a holder asks when half of its lease is left, and both its request and the answer may be
-    /// queued.
+    /// This is a quarter of the shortest lease: a holder asks when half of its lease is left, and
+    /// both its request and the answer may be queued.
     #[must_use]
     pub fn queueing_max(&self) -> Option<Duration> {
         self.lease_policy.queueing_max()
     }
 
-    /// Returns true if the configuration has leased addresses, and both halves of a split would start them.
+    /// Returns true if the configuration has leased addresses, and both halves of a split would
+    /// start them.
     #[must_use]
     pub fn may_split_addresses(&self) -> bool {
         // Until this process has had quorum, votequorum may not have counted the votes.
@@ -223,8 +231,9 @@ impl Manager {
         !needs_majority && !self.shared.config.resource_kinds().leased.is_empty()
     }
 
-    /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
-    /// fence devices. They need a [patient](ringwright_totem::ring::Mode) ring.
+    /// Returns true if the configuration has resources that a new ring may stop or restart:
+    /// anything but leases, health checks and fence devices. They need a
+    /// [patient](ringwright_totem::ring::Mode) ring.
     #[must_use]
     pub fn has_services(&self) -> bool {
         self.shared.has_services(&self.own)
@@ -253,7 +262,8 @@ impl Manager {
         Some(format!("{resource} can't run here: {}", refusal.flatten()?))
     }
 
-    /// Returns true if a start on this node waits because the host has no carrier or receives nothing.
+    /// Returns true if a start on this node waits because the host has no carrier or receives
+    /// nothing.
     #[must_use]
     pub fn waits_for_network(&self) -> bool {
         self.network_checks
@@ -272,8 +282,9 @@ impl Manager {
         self.fencing.unfenced(&self.cx, &self.shared)
     }
 
-    /// Returns true if a node may be fenced while it is online. That is the case if an administrator asked for it, or if an agent on the
-    /// node failed to stop a resource and nothing has happened to that resource since.
+    /// Returns true if a node may be fenced while it is online. That is the case if an
+    /// administrator asked for it, or if an agent on the node failed to stop a resource and nothing
+    /// has happened to that resource since.
     #[must_use]
     pub fn may_fence_online(&self, node: NodeId) -> bool {
         fencing::may_fence_online(&self.shared, node)
@@ -312,7 +323,8 @@ impl Manager {
             warnings.extend(self.shared.fatal_stops.warning());
         }
         warnings.extend(unstopped_warnings(&self.shared));
-        // Members announce which unleased addresses they have stopped only when a transition ends. Until then, this warning could be wrong.
+        // Members announce which unleased addresses they have stopped only when a transition ends.
+        // Until then, this warning could be wrong.
         if self.planning.transition.is_none() {
             warnings.extend(self.shared.abandoned_warnings());
         }

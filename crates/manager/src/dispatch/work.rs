@@ -1,5 +1,5 @@
-//! Handles the executor's answers, timeouts and this node's departure, and does the work that follows each input: planning, starting steps
-//! and jobs, and renewing leases.
+//! Handles the executor's answers, timeouts and this node's departure, and does the work that
+//! follows each input: planning, starting steps and jobs, and renewing leases.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -17,8 +17,8 @@ use crate::shared::report::Report;
 use crate::sync::message::Message;
 use crate::{Instant, Manager, fencing};
 
-/// The maximum number of plans in a row whose transitions end at once, after which planning pauses. Two such plans are normal, because the
-/// first plan may only clear old failures.
+/// The maximum number of plans in a row whose transitions end at once, after which planning pauses.
+/// Two such plans are normal, because the first plan may only clear old failures.
 const PLANS_MAX: u32 = 10;
 
 impl Manager {
@@ -115,8 +115,8 @@ impl Manager {
         self.run_pending();
     }
 
-    /// Refuses all changes from now on, because this node is leaving the ring. Until this call, agents may still set attributes while they
-    /// stop.
+    /// Refuses all changes from now on, because this node is leaving the ring. Until this call,
+    /// agents may still set attributes while they stop.
     pub fn finish_leaving(&mut self) {
         if let Some(leaving) = &mut self.leaving {
             leaving.finish();
@@ -242,7 +242,8 @@ impl Manager {
         self.apply_postponed_cleanups();
     }
 
-    /// Starts a step of transition `number`. Every member calls this for every step, but only the step's own node runs an agent.
+    /// Starts a step of transition `number`. Every member calls this for every step, but only the
+    /// step's own node runs an agent.
     fn begin_step(&mut self, number: u32, step: &Step) {
         match &step.work {
             Work::Pseudo(_)
@@ -293,7 +294,8 @@ impl Manager {
         }
     }
 
-    /// Starts the queued jobs that may start now, and tries to remove what the other jobs are waiting for.
+    /// Starts the queued jobs that may start now, and tries to remove what the other jobs are
+    /// waiting for.
     pub(super) fn start_queued_jobs(&mut self) {
         let gatekeeper = Gatekeeper {
             cx: &self.cx,
@@ -319,7 +321,8 @@ impl Manager {
             self.resources().on_begun(action);
         }
         if !begun.is_empty() {
-            // The executor must have the watchdog lease for a service before the service's agent runs.
+            // The executor must have the watchdog lease for a service before the service's agent
+            // runs.
             self.watchdog_handler().update();
         }
         // Some actions on fence devices need no agent, and are answered here.
@@ -342,7 +345,8 @@ impl Manager {
 
     /// Handles an executor's answer.
     fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
-        // Expire leases first. A resource that is then found stopped has lost its lease, and hasn't failed.
+        // Expire leases first. A resource that is then found stopped has lost its lease, and hasn't
+        // failed.
         self.resources().expire_leases();
         if self.fencer().on_answer(attempt, &outcome) || self.network_checks.on_done(attempt) {
             return;
@@ -354,7 +358,8 @@ impl Manager {
 
     /// Renews this node's leases, and starts resources in place whose lease has to begin or end.
     pub(super) fn renew(&mut self) {
-        // A running resource is started again in place if it has a lease and shouldn't, or should have a lease and hasn't.
+        // A running resource is started again in place if it has a lease and shouldn't, or should
+        // have a lease and hasn't.
         let changed = self.lease_policy_handler().review_lease_options();
         for resource in &changed {
             self.resources().start_in_place(resource);

@@ -1,7 +1,7 @@
 //! The final check that every fencing has to pass, whatever the scheduler asks for.
 //!
-//! It exists so that a bug elsewhere can't switch off a healthy machine. `docs/internals/invariants.md` lists the rules under "Who is
-//! fenced".
+//! It exists so that a bug elsewhere can't switch off a healthy machine.
+//! `docs/internals/invariants.md` lists the rules under "Who is fenced".
 
 use core::fmt;
 
@@ -44,8 +44,8 @@ impl fmt::Display for NotFencedReason {
     }
 }
 
-/// Returns true if an agent on this member failed to stop a resource, and nothing has happened to that resource since. Failed stops no
-/// longer count once too many nodes have been fenced for them.
+/// Returns true if an agent on this member failed to stop a resource, and nothing has happened to
+/// that resource since. Failed stops no longer count once too many nodes have been fenced for them.
 pub(crate) fn has_failed_stop(shared: &SharedState, node: NodeId) -> bool {
     let status = shared.nodes.get(&node);
     let member = status.filter(|status| status.presence == Presence::Member);
@@ -73,9 +73,10 @@ pub(super) fn is_requested(shared: &SharedState, node: NodeId) -> bool {
 
 /// Decides whether `target` may be fenced. Every fencing passes this check.
 ///
-/// This partition must have quorum. An offline node may then always be fenced. An online node may only be fenced on request, or after one
-/// of its agents failed to stop a resource; see also [`check_online_target`]. `fences_other_online_node` is true if the same plan already
-/// fences an online node.
+/// This partition must have quorum. An offline node may then always be fenced. An online node may
+/// only be fenced on request, or after one of its agents failed to stop a resource; see also
+/// [`check_online_target`]. `fences_other_online_node` is true if the same plan already fences an
+/// online node.
 pub(crate) fn check_target(
     situation: &PlanInput<'_>,
     target: NodeId,
@@ -99,10 +100,11 @@ pub(crate) fn check_target(
     check_online_target(situation.shared, situation.ring_members, target)
 }
 
-/// Checks the limits on fencing an online node: only one at a time, and not if that would leave no majority.
+/// Checks the limits on fencing an online node: only one at a time, and not if that would leave no
+/// majority.
 ///
-/// A device may report success long before the machine goes down, so a node that is still online after its fencing still counts as being
-/// fenced.
+/// A device may report success long before the machine goes down, so a node that is still online
+/// after its fencing still counts as being fenced.
 pub(crate) fn check_online_target(
     shared: &SharedState,
     ring_members: &[NodeId],

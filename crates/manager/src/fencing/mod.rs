@@ -1,9 +1,10 @@
-//! Fencing (Pacemaker's STONITH): making sure that a node is off before its resources start elsewhere. One member asks the fence devices,
-//! and all members process the result.
+//! Fencing (Pacemaker's STONITH): making sure that a node is off before its resources start
+//! elsewhere. One member asks the fence devices, and all members process the result.
 //!
-//! This file chooses that member and drives its fencings. `guard` decides which nodes may be fenced, and `request` handles an
-//! administrator's request to fence a node. `topology` chooses the devices, `sequence` orders the requests to them, and `report` processes
-//! the results. `watchdog` takes over where no device can fence. `served` and `notes` produce warnings for `status`.
+//! This file chooses that member and drives its fencings. `guard` decides which nodes may be
+//! fenced, and `request` handles an administrator's request to fence a node. `topology` chooses the
+//! devices, `sequence` orders the requests to them, and `report` processes the results. `watchdog`
+//! takes over where no device can fence. `served` and `notes` produce warnings for `status`.
 
 mod guard;
 mod notes;
@@ -55,17 +56,22 @@ pub use notes::PastFencing;
 pub(super) use report::FenceReport;
 pub(super) use sequence::NotFenced;
 
-/// The longest pause between two attempts to fence a node. The pause starts at one second and doubles.
+/// The longest pause between two attempts to fence a node. The pause starts at one second and
+/// doubles.
 const PAUSE_MAX: Duration = Duration::from_mins(1);
-/// The failure message for a fencing whose devices report success while the node is still online. The machine may be about to go down.
+/// The failure message for a fencing whose devices report success while the node is still online.
+/// The machine may be about to go down.
 const STILL_ONLINE: &str = "its devices report success, but it is still online";
-/// A node outside the ring counts as alive and trying to rejoin if it has sent a message within this time.
+/// A node outside the ring counts as alive and trying to rejoin if it has sent a message within
+/// this time.
 const RECENTLY_HEARD: Duration = Duration::from_secs(1);
-/// How long a node that is trying to rejoin is spared before it is fenced anyway. Its resources run nowhere in the meantime.
+/// How long a node that is trying to rejoin is spared before it is fenced anyway. Its resources run
+/// nowhere in the meantime.
 const REJOIN_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// Returns how long corosync takes to detect a lost node: `token` + `consensus`. Fast failure detection takes about a tenth of that, but
-/// fencing waits the full time, because most interruptions are over by then.
+/// Returns how long corosync takes to detect a lost node: `token` + `consensus`. Fast failure
+/// detection takes about a tenth of that, but fencing waits the full time, because most
+/// interruptions are over by then.
 pub(super) fn corosync_detection_time(timing: &Timing) -> Duration {
     timing.token() + timing.consensus()
 }
@@ -76,7 +82,8 @@ pub(super) fn corosync_detection_time(timing: &Timing) -> Duration {
 pub(super) struct ActiveFencing {
     /// The id under which this fencing is reported to the other members.
     id: AttemptId,
-    /// The transition number and step number that wait for this fencing; `None` after a membership change.
+    /// The transition number and step number that wait for this fencing; `None` after a membership
+    /// change.
     step: Option<(u32, u32)>,
     /// True if the target was online when the fencing began.
     was_online: bool,
@@ -86,7 +93,8 @@ pub(super) struct ActiveFencing {
     restarted: bool,
     /// When the target last sent a message from outside the ring.
     last_heard: Option<Instant>,
-    /// The ids of the devices that this node last reported as having switched off one of the target's power supplies.
+    /// The ids of the devices that this node last reported as having switched off one of the
+    /// target's power supplies.
     reported_off: Vec<String>,
     /// The requests to the devices, and how far they have got.
     sequence: FenceSequence,
@@ -100,8 +108,8 @@ pub(super) struct ActiveFencing {
 enum FenceState {
     /// Waits until this time, for a configured delay or between two attempts.
     Waiting(Instant),
-    /// Waits for evidence that the ring was alive after this time. If this process was paused, the target may be back without this node
-    /// knowing it.
+    /// Waits for evidence that the ring was alive after this time. If this process was paused, the
+    /// target may be back without this node knowing it.
     AwaitingToken(Instant),
     /// A fence agent was asked with this attempt id, and has to answer by this time.
     Asking(AttemptId, Instant),
@@ -120,8 +128,8 @@ enum FenceState {
 
 /// Plans how `target`, which is called `name`, is fenced and by which member.
 ///
-/// The member must be able to use the devices of the first level, and is preferably the member on which the first device's resource runs.
-/// After each failure, another member takes its turn.
+/// The member must be able to use the devices of the first level, and is preferably the member on
+/// which the first device's resource runs. After each failure, another member takes its turn.
 pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &str) -> FencePlan {
     let shared = situation.shared;
     let others = situation.members.iter().filter(|node| **node != target);
@@ -195,8 +203,9 @@ pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &
 
 /// Returns the extra delay before `target` is fenced.
 ///
-/// A node that was never seen may be about to start, and gets `dc-deadtime`. If both halves of a split cluster could fence each other, the
-/// node with the more important resources gets `priority-fencing-delay`, so that it wins the race.
+/// A node that was never seen may be about to start, and gets `dc-deadtime`. If both halves of a
+/// split cluster could fence each other, the node with the more important resources gets
+/// `priority-fencing-delay`, so that it wins the race.
 fn extra_delay(situation: &PlanInput<'_>, target: NodeId, name: &str) -> Duration {
     let (shared, config) = (situation.shared, &situation.shared.config);
     if is_unseen(shared, target) {
@@ -234,10 +243,11 @@ fn may_be_race(shared: &SharedState, ring_members: &[NodeId], target: NodeId) ->
     !ring_members.contains(&target) && here.count() * 2 <= shared.nodes.len()
 }
 
-/// Returns the outcome of an action on a fence device's resource that needs no agent, or `None` if the agent has to run.
+/// Returns the outcome of an action on a fence device's resource that needs no agent, or `None` if
+/// the agent has to run.
 ///
-/// A fence device doesn't run on a node, so a probe finds nothing and a stop has nothing to do. Only its start and its recurring monitor
-/// ask the agent whether the device responds.
+/// A fence device doesn't run on a node, so a probe finds nothing and a stop has nothing to do.
+/// Only its start and its recurring monitor ask the agent whether the device responds.
 pub(super) fn outcome_without_agent(action: &Action) -> Option<Outcome> {
     let asks = matches!(action.operation, Operation::Start | Operation::Monitor);
     if !action.agent.is_device() || asks && !action.is_probe() {
@@ -280,7 +290,8 @@ pub(crate) struct Fencer<'a> {
     pub(crate) leases: &'a Leases,
     /// This node's lease policy, which tells how long the ring needs to notice that a node is gone.
     pub(crate) lease_policy: &'a OwnLeasePolicy,
-    /// What is known about the other nodes' leases, which tells since when a target has been silent.
+    /// What is known about the other nodes' leases, which tells since when a target has been
+    /// silent.
     pub(crate) peer_leases: &'a PeerLeases,
     /// The lease acknowledgements, which tell whether this ring has a majority of the votes.
     pub(crate) lease_acks: &'a LeaseAcks,
@@ -302,8 +313,8 @@ impl Fencer<'_> {
         plan: FencePlan,
     ) {
         if let Some(fence) = self.fencing.own.get_mut(&target) {
-            // The fencing is already in progress, because it has outlasted the step that asked for it. The new step waits for the same
-            // fencing.
+            // The fencing is already in progress, because it has outlasted the step that asked for
+            // it. The new step waits for the same fencing.
             fence.step = Some(step);
             return;
         }
@@ -318,10 +329,11 @@ impl Fencer<'_> {
         let (begun, late) = if heard {
             (self.cx.now, Duration::ZERO)
         } else {
-            // A lost node has a fixed time to come back, counted from its loss. Neither a failed attempt nor an earlier request shortens
-            // that time.
+            // A lost node has a fixed time to come back, counted from its loss. Neither a failed
+            // attempt nor an earlier request shortens that time.
             let lost = *self.fencing.lost_since.entry(target).or_insert(self.cx.now);
-            // This node may have lost the target earlier than the others did, while this node was cut off itself.
+            // This node may have lost the target earlier than the others did, while this node was
+            // cut off itself.
             let lost = lost.max(self.peer_leases.majority_since());
             (
                 lost,
@@ -354,12 +366,14 @@ impl Fencer<'_> {
         self.continue_fencing(target);
     }
 
-    /// Takes the next step of a fencing. A request that switches the target off first waits for evidence that the ring is alive.
+    /// Takes the next step of a fencing. A request that switches the target off first waits for
+    /// evidence that the ring is alive.
     fn continue_fencing(&mut self, target: NodeId) {
         self.advance_fencing(target, false);
     }
 
-    /// Takes the next step of a fencing. `is_proven` is true if the token has just shown that the ring is alive.
+    /// Takes the next step of a fencing. `is_proven` is true if the token has just shown that the
+    /// ring is alive.
     fn advance_fencing(&mut self, target: NodeId, is_proven: bool) {
         let (now, heard) = (self.cx.now, self.cx.is_online(target));
         let Some(fence) = self.fencing.own.get_mut(&target) else {
@@ -376,8 +390,8 @@ impl Fencer<'_> {
                 self.out.push(Output::Fence { attempt, request });
             }
             NextStep::Wait(least, most) => {
-                // Two nodes that fence each other must wait for different times. The core has no random numbers, so a hash of the node id
-                // and the time is used.
+                // Two nodes that fence each other must wait for different times. The core has no
+                // random numbers, so a hash of the node id and the time is used.
                 let spread =
                     u64::try_from(most.saturating_sub(least).as_nanos()).unwrap_or(u64::MAX);
                 let mixed =
@@ -387,7 +401,8 @@ impl Fencer<'_> {
             }
             NextStep::Over => {
                 fence.state = match fence.sequence.result() {
-                    // The target is still on the ring. The ring needs this long to notice that it is gone.
+                    // The target is still on the ring. The ring needs this long to notice that it
+                    // is gone.
                     Ok(()) if heard && !fence.restarted => {
                         FenceState::AwaitingDeparture(now + self.lease_policy.outage_bound() * 2)
                     }
@@ -453,8 +468,8 @@ impl Fencer<'_> {
                     fence.state = FenceState::Waiting(now + RECENTLY_HEARD);
                 }
                 FenceState::AwaitingToken(since) if alive.is_some_and(|alive| alive >= since) => {
-                    // This is the last check before an agent acts on the node: a target that is online again, and has done nothing wrong,
-                    // is spared.
+                    // This is the last check before an agent acts on the node: a target that is
+                    // online again, and has done nothing wrong, is spared.
                     if is_well {
                         fence.sequence.cancel_for_returned_node(false);
                     } else {
@@ -500,8 +515,8 @@ impl Fencer<'_> {
         self.restore_supplies();
     }
 
-    /// Reports the results of ended fencings to the other members. The report is repeated after each membership change, until the ring has
-    /// delivered it.
+    /// Reports the results of ended fencings to the other members. The report is repeated after
+    /// each membership change, until the ring has delivered it.
     fn report_fenced(&mut self) {
         // Before the members have settled, it isn't known which nodes were restarted.
         if !self.cx.is_settled() {
@@ -513,7 +528,8 @@ impl Fencer<'_> {
             if let FenceState::Over { result, reported } = &mut fence.state
                 && !core::mem::replace(reported, true)
             {
-                // The devices' report only concerns the process that was running when they were asked.
+                // The devices' report only concerns the process that was running when they were
+                // asked.
                 let untrue = match (fence.restarted, members.contains(target)) {
                     (false, true) => Some("it is already back"),
                     (true, false) => Some("it came back, and was lost again"),
@@ -556,7 +572,8 @@ impl Fencer<'_> {
         }
     }
 
-    /// Notes that these nodes have joined as new processes. A device that has rebooted one of them may not have reported its success yet.
+    /// Notes that these nodes have joined as new processes. A device that has rebooted one of them
+    /// may not have reported its success yet.
     pub(crate) fn note_restarted(&mut self, nodes: &[NodeId]) {
         for node in nodes {
             let fence = self.fencing.own.get_mut(node);
@@ -581,8 +598,9 @@ impl Fencer<'_> {
         }
     }
 
-    /// Handles a membership change. Fencings whose devices have begun to act complete, and the other members wait for them. All other
-    /// fencings are dropped, and planned again if they are still needed.
+    /// Handles a membership change. Fencings whose devices have begun to act complete, and the
+    /// other members wait for them. All other fencings are dropped, and planned again if they are
+    /// still needed.
     pub(crate) fn on_members(&mut self) {
         self.spare_returned();
 

@@ -1,4 +1,5 @@
-//! The history of fencings, and warnings about fence devices. They are only shown by `status`, and no decision depends on them.
+//! The history of fencings, and warnings about fence devices. They are only shown by `status`, and
+//! no decision depends on them.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::format;
@@ -18,7 +19,8 @@ const PAST_MAX: usize = 100;
 pub struct PastFencing {
     /// The target of the fencing.
     pub node: NodeId,
-    /// The member that asked the devices, or the member on which an operator confirmed that the node is off.
+    /// The member that asked the devices, or the member on which an operator confirmed that the
+    /// node is off.
     pub by: NodeId,
     /// True if an operator confirmed that the node is off, instead of a device.
     pub confirmed: bool,
@@ -34,7 +36,8 @@ pub struct PastFencing {
 pub(crate) struct FencingNotes {
     /// For each fencing in progress, the message of its last failed attempt.
     pub(crate) failures: BTreeMap<NodeId, String>,
-    /// For each node that was fenced only after a failed attempt, the message of that attempt. It is kept until the configuration changes.
+    /// For each node that was fenced only after a failed attempt, the message of that attempt. It
+    /// is kept until the configuration changes.
     failures_before_success: BTreeMap<NodeId, String>,
     /// Members that rejoined without a restart after a device had reported them as fenced.
     pub(crate) survivors: BTreeSet<NodeId>,
@@ -58,7 +61,8 @@ impl FencingNotes {
         self.past.push_back(fencing);
     }
 
-    /// Forgets failed devices after a change of the configuration or a cleanup, which may have fixed them.
+    /// Forgets failed devices after a change of the configuration or a cleanup, which may have
+    /// fixed them.
     pub(crate) fn on_change(&mut self, change: &Change) {
         if !matches!(change, Change::Attribute { .. }) {
             self.failures_before_success.clear();
@@ -66,7 +70,8 @@ impl FencingNotes {
         }
     }
 
-    /// Returns warnings about devices that failed, devices that don't really switch a node off, and power supplies that are still off.
+    /// Returns warnings about devices that failed, devices that don't really switch a node off, and
+    /// power supplies that are still off.
     pub(crate) fn warnings(&self, shared: &SharedState) -> impl Iterator<Item = String> {
         let name = |node| shared.nodes.get(node).map(|status| &status.name);
         let despite = self

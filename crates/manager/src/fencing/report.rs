@@ -1,4 +1,5 @@
-//! Processes the reports that members send about their fencings, and schedules another attempt after a failure.
+//! Processes the reports that members send about their fencings, and schedules another attempt
+//! after a failure.
 //!
 //! All members run this code on the same ordered messages, so they agree on which nodes are fenced.
 
@@ -35,7 +36,8 @@ impl SharedState {
         status.is_some_and(|status| status.presence == Presence::Fenced)
     }
 
-    /// Records which of `target`'s power supplies the member `from` has switched off. An empty list means that all are on again.
+    /// Records which of `target`'s power supplies the member `from` has switched off. An empty list
+    /// means that all are on again.
     pub(crate) fn on_supplies(&mut self, from: NodeId, target: NodeId, off: Vec<String>) {
         if off.is_empty() {
             self.supplies_off.remove(&target);
@@ -51,7 +53,8 @@ impl SharedState {
         }
     }
 
-    /// Handles an administrator's request to fence a node: the node is tried at once, even if the last attempt has just failed.
+    /// Handles an administrator's request to fence a node: the node is tried at once, even if the
+    /// last attempt has just failed.
     pub(crate) fn on_fence_request(&mut self, name: &str) {
         let target = self.node_of(name);
         if let Some(failed) = target.and_then(|target| self.unfenced.get_mut(&target)) {
@@ -81,7 +84,8 @@ impl FenceRecorder<'_> {
         self.out.event(Event::FenceFailed { node: target, why });
     }
 
-    /// Records the result of a fencing. Returns the reason for a failure, unless an operator has confirmed meanwhile that the node is off.
+    /// Records the result of a fencing. Returns the reason for a failure, unless an operator has
+    /// confirmed meanwhile that the node is off.
     pub(crate) fn on_result(
         &mut self,
         target: NodeId,
@@ -105,7 +109,8 @@ impl FenceRecorder<'_> {
             Err(failed) => {
                 self.withdraw_request(target);
                 let why = failed.why.clone();
-                // A failed request to fence a healthy member isn't retried, unless the machine may still be going down.
+                // A failed request to fence a healthy member isn't retried, unless the machine may
+                // still be going down.
                 if why == STILL_ONLINE || !self.is_healthy_member(target) {
                     let pause = self.note_unfenced(target, failed);
                     let at = self.cx.now + pause;
@@ -142,7 +147,8 @@ impl FenceRecorder<'_> {
         self.out.event(Event::Fenced { node, failure });
     }
 
-    /// Ends this node's fencing of a node that an operator has confirmed to be off, and cancels its agent.
+    /// Ends this node's fencing of a node that an operator has confirmed to be off, and cancels its
+    /// agent.
     pub(crate) fn end_confirmed(&mut self, target: NodeId) {
         self.fencing.notes.failures.remove(&target);
         if let Some(fence) = self.fencing.own.get_mut(&target) {
@@ -156,8 +162,8 @@ impl FenceRecorder<'_> {
         }
     }
 
-    /// Counts restarted nodes as fenced if they had been asked to reset themselves. They are back before their announced reset delay has
-    /// run out.
+    /// Counts restarted nodes as fenced if they had been asked to reset themselves. They are back
+    /// before their announced reset delay has run out.
     pub(crate) fn note_resets(&mut self, restarted: &[NodeId], by: NodeId) {
         for &node in restarted {
             if self
@@ -172,8 +178,8 @@ impl FenceRecorder<'_> {
         }
     }
 
-    /// Allows the next attempt for each node that couldn't be fenced. An online node that no longer has to be fenced is dropped from the
-    /// list, so that it doesn't block the fencing of others.
+    /// Allows the next attempt for each node that couldn't be fenced. An online node that no longer
+    /// has to be fenced is dropped from the list, so that it doesn't block the fencing of others.
     pub(crate) fn retry_fencing(&mut self) {
         let nodes: Vec<_> = self.shared.unfenced.keys().copied().collect();
         for node in nodes {

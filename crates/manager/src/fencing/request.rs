@@ -1,6 +1,7 @@
 //! An administrator's request to fence an online node, which sets the node attribute `terminate`.
 //!
-//! A request is either carried out at once or dropped, so that it can't switch the node off much later.
+//! A request is either carried out at once or dropped, so that it can't switch the node off much
+//! later.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -37,8 +38,9 @@ pub(crate) fn why_request_is_refused(
 }
 
 impl FenceRecorder<'_> {
-    /// Drops the fence requests that the last plan had to refuse, and records why, so that they can't switch off a node later. Returns true
-    /// if any request was dropped. The fencings of the nodes in `begun` are already running, and continue.
+    /// Drops the fence requests that the last plan had to refuse, and records why, so that they
+    /// can't switch off a node later. Returns true if any request was dropped. The fencings of the
+    /// nodes in `begun` are already running, and continue.
     pub(crate) fn drop_refused_requests(&mut self, begun: &[NodeId]) -> bool {
         let refused = self.fencing.spared.iter().filter(|(target, _)| {
             self.cx.members().contains(target)

@@ -1,5 +1,5 @@
-//! The state machine that orders the requests to fence devices within one fencing. It has no clock: the `Fencer` waits and asks as
-//! [`FenceSequence::next`] says.
+//! The state machine that orders the requests to fence devices within one fencing. It has no clock:
+//! the `Fencer` waits and asks as [`FenceSequence::next`] says.
 //!
 //! ```text
 //! Query ─all of the level serve the node─► Wait ─► Act ─next device─► Wait …
@@ -18,7 +18,8 @@ use core::time::Duration;
 use super::super::device::{Device, FenceLevels};
 use crate::resource::{Execution, ExitCode, FenceOperation, Fencing, Outcome};
 
-/// How often each device is tried, unless a parameter such as `pcmk_reboot_retries` sets another number.
+/// How often each device is tried, unless a parameter such as `pcmk_reboot_retries` sets another
+/// number.
 const TRIES: u32 = 2;
 /// The pause before a device is asked again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -40,7 +41,8 @@ pub(super) enum NextStep {
 pub(crate) struct NotFenced {
     /// The reason, as a message for the operator.
     pub(crate) why: String,
-    /// True if no device can fence the node. Another attempt is then only useful after a change of the configuration.
+    /// True if no device can fence the node. Another attempt is then only useful after a change of
+    /// the configuration.
     pub(crate) no_device: bool,
 }
 
@@ -70,7 +72,8 @@ pub(super) struct FenceSequence {
     operation: FenceOperation,
     /// Timeout of a request, unless its device overrides it.
     timeout: Duration,
-    /// An extra delay that is added to the delay of the first device that acts. It is zero once that delay is over.
+    /// An extra delay that is added to the delay of the first device that acts. It is zero once
+    /// that delay is over.
     extra_delay: Duration,
     /// The levels to try, in order.
     levels: FenceLevels,
@@ -80,7 +83,8 @@ pub(super) struct FenceSequence {
     device: usize,
     /// What is done with the current device next.
     phase: Phase,
-    /// Devices that have switched off one of the target's power supplies, and have to switch it on again.
+    /// Devices that have switched off one of the target's power supplies, and have to switch it on
+    /// again.
     to_restore: Vec<Device>,
     /// True if at least one device can fence the target, or has failed to say whether it can.
     served: bool,
@@ -135,7 +139,8 @@ impl FenceSequence {
         }
     }
 
-    /// Creates a sequence that only switches on the power supplies that another member's fencing has left off.
+    /// Creates a sequence that only switches on the power supplies that another member's fencing
+    /// has left off.
     pub(super) fn for_restoring_power(
         target: &str,
         devices: Vec<Device>,
@@ -155,7 +160,8 @@ impl FenceSequence {
         sequence
     }
 
-    /// Returns the ids of the devices that have switched off a power supply and have yet to switch it on again.
+    /// Returns the ids of the devices that have switched off a power supply and have yet to switch
+    /// it on again.
     pub(super) fn switched_off(&self) -> Vec<String> {
         self.to_restore
             .iter()
@@ -163,7 +169,8 @@ impl FenceSequence {
             .collect()
     }
 
-    /// Appends the ids of disabled devices to the failure message that applies if no other device can fence the target.
+    /// Appends the ids of disabled devices to the failure message that applies if no other device
+    /// can fence the target.
     pub(super) fn name_disabled(&mut self, disabled: &[String]) {
         if let Some(failure) = self.failure.as_mut().filter(|_| !disabled.is_empty()) {
             *failure = format!("{failure}; disabled: {}", disabled.join(" "));
@@ -175,8 +182,8 @@ impl FenceSequence {
         self.levels.get(self.level).map_or(&[], Vec::as_slice)
     }
 
-    /// Returns true if a node with several power supplies is rebooted. All supplies are then switched off first, and switched on
-    /// afterwards.
+    /// Returns true if a node with several power supplies is rebooted. All supplies are then
+    /// switched off first, and switched on afterwards.
     fn is_off_then_on(&self) -> bool {
         self.operation == FenceOperation::Reboot && self.level_devices().len() > 1
     }
@@ -206,7 +213,8 @@ impl FenceSequence {
             Phase::Act => {
                 let mut request =
                     device.request(self.device_operation(), &self.target, self.timeout);
-                // The node may come back between two attempts, so each attempt is a separate request.
+                // The node may come back between two attempts, so each attempt is a separate
+                // request.
                 for name in ["pcmk_reboot_retries", "pcmk_off_retries"] {
                     request.parameters.insert(name.into(), "1".into());
                 }
@@ -226,8 +234,9 @@ impl FenceSequence {
         }
     }
 
-    /// Counts a failed attempt. Returns true if the same device is to be asked again. As in Pacemaker, a device is tried twice, unless a
-    /// parameter such as `pcmk_reboot_retries` says otherwise, and only if about a third of its timeout is left.
+    /// Counts a failed attempt. Returns true if the same device is to be asked again. As in
+    /// Pacemaker, a device is tried twice, unless a parameter such as `pcmk_reboot_retries` says
+    /// otherwise, and only if about a third of its timeout is left.
     fn should_retry(&mut self, outcome: &Outcome) -> bool {
         self.tries += 1;
         self.spent += outcome.took;
@@ -323,8 +332,8 @@ impl FenceSequence {
         self.restore_next_supply();
     }
 
-    /// Moves on to switching the next power supply on again, or ends the sequence. After a successful fencing, devices that are configured
-    /// to leave the node off are skipped.
+    /// Moves on to switching the next power supply on again, or ends the sequence. After a
+    /// successful fencing, devices that are configured to leave the node off are skipped.
     fn restore_next_supply(&mut self) {
         if self.failure.is_none() {
             self.to_restore.retain(|device| !device.stays_off());
@@ -350,11 +359,13 @@ impl FenceSequence {
         }
     }
 
-    /// Stops fencing because the target is online again. A request that is in progress (`is_asked`) completes, but no other is started.
+    /// Stops fencing because the target is online again. A request that is in progress (`is_asked`)
+    /// completes, but no other is started.
     pub(super) fn cancel_for_returned_node(&mut self, is_asked: bool) {
         self.is_back = true;
         if self.phase == Phase::Restore {
-            // Power is still to be restored. A device that has failed to do that is retried at once.
+            // Power is still to be restored. A device that has failed to do that is retried at
+            // once.
             self.is_pausing = false;
         } else if !is_asked || self.phase == Phase::Query {
             self.restore_power();
@@ -409,8 +420,8 @@ mod tests {
         }
     }
 
-    /// Runs a fencing operation to its end. `fails` lists the requests that fail, such as `p2 off`. Returns all requests except the checks
-    /// of whether a device can fence the node.
+    /// Runs a fencing operation to its end. `fails` lists the requests that fail, such as `p2 off`.
+    /// Returns all requests except the checks of whether a device can fence the node.
     fn play(levels: FenceLevels, fails: &[&str]) -> (Vec<String>, Result<(), NotFenced>) {
         let minute = Duration::from_mins(1);
         let mut sequence =

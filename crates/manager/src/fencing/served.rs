@@ -1,4 +1,5 @@
-//! Finds the nodes that no configured fence device can fence, so that `status` can warn before such a node is lost.
+//! Finds the nodes that no configured fence device can fence, so that `status` can warn before such
+//! a node is lost.
 
 use alloc::format;
 use alloc::string::String;
@@ -20,7 +21,8 @@ fn listed(device: &Device) -> Option<Vec<&str>> {
         return None;
     }
     let names = list.unwrap_or_default().split([' ', ',', ';', '\t', '\n']);
-    // In `pcmk_host_map`, a comma doesn't separate entries: it is part of the device's name for a node, such as a list of ports.
+    // In `pcmk_host_map`, a comma doesn't separate entries: it is part of the device's name for a
+    // node, such as a list of ports.
     let pairs = map.unwrap_or_default().split([' ', ';', '\t', '\n']);
     let mapped = pairs.map(|pair| pair.split([':', '=']).next().unwrap_or(pair));
     let names = names.chain(mapped).filter(|name| !name.is_empty());
@@ -39,7 +41,8 @@ fn why_unusable(level: &[String], devices: &[Device], disabled: &[String]) -> Op
     })
 }
 
-/// Returns a warning for each node that could not be fenced, and for each level that would be skipped.
+/// Returns a warning for each node that could not be fenced, and for each level that would be
+/// skipped.
 pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
     let nodes = || {
         shared
@@ -52,7 +55,8 @@ pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
     let devices = device::devices(cib, &named, now);
     let disabled = device::disabled(&shared.config);
     let mut warnings = Vec::new();
-    // A cluster without any device gets a different warning, and so does a node without a watchdog where watchdogs fence.
+    // A cluster without any device gets a different warning, and so does a node without a watchdog
+    // where watchdogs fence.
     if devices.is_empty() || options::watchdog_timeout(&shared.config).is_some() {
         return warnings;
     }

@@ -1,4 +1,5 @@
-//! The fencing state that is local to this member and isn't replicated: its own fencings in progress, timers, and notes for `status`.
+//! The fencing state that is local to this member and isn't replicated: its own fencings in
+//! progress, timers, and notes for `status`.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -18,7 +19,8 @@ use crate::{Instant, NodeId};
 pub(crate) struct Fencings {
     /// The fencings that this member carries out, by target.
     pub(crate) own: BTreeMap<NodeId, ActiveFencing>,
-    /// How long corosync takes to declare a node lost. A node that is back within this time isn't fenced.
+    /// How long corosync takes to declare a node lost. A node that is back within this time isn't
+    /// fenced.
     pub(crate) corosync_detection_time: Duration,
     /// Since when each node has been off the ring.
     pub(crate) lost_since: BTreeMap<NodeId, Instant>,
@@ -26,7 +28,8 @@ pub(crate) struct Fencings {
     pub(crate) notes: FencingNotes,
     /// Time of the next attempt to fence nodes that couldn't be fenced.
     pub(crate) retry_at: Option<Instant>,
-    /// The nodes that the scheduler wanted to fence in the last plan, but that the final check refused, with the reason.
+    /// The nodes that the scheduler wanted to fence in the last plan, but that the final check
+    /// refused, with the reason.
     pub(crate) spared: BTreeMap<NodeId, NotFencedReason>,
 }
 
@@ -45,7 +48,8 @@ impl Fencings {
         }
     }
 
-    /// Notes since when nodes have been off the ring, as the ring changes from the nodes `before` to `members`.
+    /// Notes since when nodes have been off the ring, as the ring changes from the nodes `before`
+    /// to `members`.
     pub(crate) fn note_lost(&mut self, now: Instant, before: Vec<NodeId>, members: &[NodeId]) {
         for node in before {
             self.lost_since.entry(node).or_insert(now);

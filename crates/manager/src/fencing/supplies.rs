@@ -1,7 +1,8 @@
 //! Tracks power supplies that a fencing has switched off and has not yet switched on again.
 //!
-//! A node with redundant power supplies is rebooted by switching all of them off and then on. If the fencing member is lost halfway and the
-//! target is still running, another member restores the supplies. Otherwise the target would be left without redundancy.
+//! A node with redundant power supplies is rebooted by switching all of them off and then on. If
+//! the fencing member is lost halfway and the target is still running, another member restores the
+//! supplies. Otherwise the target would be left without redundancy.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -31,8 +32,8 @@ impl Fencer<'_> {
         }
     }
 
-    /// Switches on the supplies that a departed member has left off, if their node is a member. A node that isn't a member is fenced again
-    /// anyway.
+    /// Switches on the supplies that a departed member has left off, if their node is a member. A
+    /// node that isn't a member is fenced again anyway.
     pub(super) fn restore_supplies(&mut self) {
         if self.shared.supplies_off.is_empty() || !self.cx.is_settled() {
             return;

@@ -1,4 +1,5 @@
-//! Reads Pacemaker's `fencing-topology`, which says which devices fence a node together (a level), and which level to try next.
+//! Reads Pacemaker's `fencing-topology`, which says which devices fence a node together (a level),
+//! and which level to try next.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -7,11 +8,11 @@ use alloc::vec::Vec;
 use ringwright_scheduler::cib::{Attrs, Cib};
 use ringwright_scheduler::matches_pattern;
 
-/// Returns the levels for the node called `target`, by their index, each with the ids of its devices. Returns `None` if no level is
-/// configured for the node.
+/// Returns the levels for the node called `target`, by their index, each with the ids of its
+/// devices. Returns `None` if no level is configured for the node.
 ///
-/// Levels that name the node take precedence over levels that match it by a pattern or an attribute. Among the latter, only the first
-/// matching pattern or attribute applies.
+/// Levels that name the node take precedence over levels that match it by a pattern or an
+/// attribute. Among the latter, only the first matching pattern or attribute applies.
 pub(super) fn levels(cib: &Cib, target: &str) -> Option<BTreeMap<u32, Vec<String>>> {
     let all = &cib.fencing_topology;
     let names = |level: &Attrs| {

@@ -1,9 +1,10 @@
 //! Self-fencing through a hardware watchdog, as with Pacemaker's `stonith-watchdog-timeout`.
 //!
-//! A host that runs services feeds its watchdog only while it has recent evidence of quorum. Each node announces a *reset delay*: this long
-//! after its last evidence, its host has either been reset or runs no service. The other members wait for that delay before they start its
-//! services. They rely on the announced value and not on the cluster option, because a lost node may never have received a change of the
-//! option. The proof is in `docs/internals/invariants.md`.
+//! A host that runs services feeds its watchdog only while it has recent evidence of quorum. Each
+//! node announces a *reset delay*: this long after its last evidence, its host has either been
+//! reset or runs no service. The other members wait for that delay before they start its services.
+//! They rely on the announced value and not on the cluster option, because a lost node may never
+//! have received a change of the option. The proof is in `docs/internals/invariants.md`.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -37,13 +38,16 @@ const RENEWAL_MIN: Duration = Duration::from_millis(500);
 pub(crate) struct Watchdog {
     /// The time from the last feeding to the reset; `None` if the host has no watchdog.
     timeout: Option<Duration>,
-    /// The reset delay that this node keeps to. It is never longer than a delay that any member may rely on.
+    /// The reset delay that this node keeps to. It is never longer than a delay that any member may
+    /// rely on.
     reset_delay: Option<Duration>,
     /// When this node first saw its last announcement in the shared state of a quorate membership.
     announced_at: Option<Instant>,
-    /// The resources without a lease that may be running here. Unlike the resources' histories, this set survives a cleanup.
+    /// The resources without a lease that may be running here. Unlike the resources' histories,
+    /// this set survives a cleanup.
     services: BTreeSet<String>,
-    /// A time that counts like evidence of quorum: when the reset delay was first announced, or when a probe found the first service.
+    /// A time that counts like evidence of quorum: when the reset delay was first announced, or
+    /// when a probe found the first service.
     grace_start: Option<Instant>,
     /// True if the members have asked this host to reset itself.
     is_resetting: bool,
@@ -54,7 +58,8 @@ pub(crate) struct Watchdog {
 impl Watchdog {
     pub(crate) fn new(settings: &Settings) -> Self {
         let (kept, services) = settings.watchdog_lease.clone().unzip();
-        // The executor keeps the lease of the earlier process until this process has its own evidence of quorum.
+        // The executor keeps the lease of the earlier process until this process has its own
+        // evidence of quorum.
         let lease = |(reset_delay, services)| WatchdogLease {
             until: Instant::ZERO,
             reset_delay,
@@ -74,10 +79,12 @@ impl Watchdog {
         self.lease.is_some()
     }
 
-    /// Returns the reset delay that `stonith-watchdog-timeout` sets, raised to the minimum that this node's timers need.
+    /// Returns the reset delay that `stonith-watchdog-timeout` sets, raised to the minimum that
+    /// this node's timers need.
     ///
-    /// The ring must be able to lose two nodes in a row before the feeding ends. And if the process stalls between checking the time and
-    /// feeding, the last feeding may be a whole watchdog timeout late.
+    /// The ring must be able to lose two nodes in a row before the feeding ends. And if the process
+    /// stalls between checking the time and feeding, the last feeding may be a whole watchdog
+    /// timeout late.
     fn configured_reset_delay(
         &self,
         shared: &SharedState,
@@ -88,10 +95,12 @@ impl Watchdog {
         Some(options::watchdog_timeout(&shared.config)?.max(least))
     }
 
-    /// Returns the services on this node that another node may start only after this node has been fenced.
+    /// Returns the services on this node that another node may start only after this node has been
+    /// fenced.
     fn guarded_services(&self, cx: &Context, shared: &SharedState) -> impl Iterator<Item = &str> {
         let services = self.services.iter().map(String::as_str);
-        // A new process may have an outdated configuration, because its predecessor may not have stored the last change.
+        // A new process may have an outdated configuration, because its predecessor may not have
+        // stored the last change.
         let may_be_configured =
             |id: &str| cx.ring.last_quorate == 0 && shared.config.primitive(id).is_none();
         services
@@ -102,7 +111,8 @@ impl Watchdog {
         self.guarded_services(cx, shared).next().is_some()
     }
 
-    /// Returns until when the host may feed its watchdog while it runs services; `None` if it has announced no reset delay.
+    /// Returns until when the host may feed its watchdog while it runs services; `None` if it has
+    /// announced no reset delay.
     fn feeds_until(&self, leases: &Leases) -> Option<Instant> {
         let Watchdog {
             timeout,
@@ -119,7 +129,8 @@ impl Watchdog {
         Some(last.map_or(Instant::ZERO, |at| at + lease))
     }
 
-    /// Returns true if this job may start a service now. It may not once the feeding of the watchdog would have to end.
+    /// Returns true if this job may start a service now. It may not once the feeding of the
+    /// watchdog would have to end.
     pub(crate) fn may_start_service(
         &self,
         cx: &Context,
@@ -131,7 +142,8 @@ impl Watchdog {
             || self.feeds_until(leases).is_none_or(|until| cx.now < until)
     }
 
-    /// Adds the action's resource to the guarded services, if the action starts a service. Call this before the agent runs.
+    /// Adds the action's resource to the guarded services, if the action starts a service. Call
+    /// this before the agent runs.
     pub(crate) fn guard_service(&mut self, action: &Action) {
         let starts = matches!(
             action.operation,
@@ -166,16 +178,16 @@ impl Watchdog {
         } else if action.is_probe() && outcome.runs() && action.agent.starts_something() && !expires
         {
             if !self.has_guarded(cx, shared) {
-                // The service was started outside the cluster, perhaps at boot. A host that has no quorum yet gets time to stop it before
-                // it is reset.
+                // The service was started outside the cluster, perhaps at boot. A host that has no
+                // quorum yet gets time to stop it before it is reset.
                 self.grace_start = Some(cx.now);
             }
             self.services.insert(action.resource.clone());
         }
     }
 
-    /// Switches to a longer reset delay, or to none, once the token has shown that all members of a quorate ring have received the
-    /// announcement. Call this with each new visit of the token.
+    /// Switches to a longer reset delay, or to none, once the token has shown that all members of a
+    /// quorate ring have received the announcement. Call this with each new visit of the token.
     pub(crate) fn apply_announced_delay(&mut self, cx: &Context, own: &NodeStatus, visits: Visits) {
         let mut delivered = self.announced_at.iter().zip(visits.all_received_before);
         if delivered.any(|(delivered, spread)| *delivered < spread) && cx.is_quorate() {
@@ -183,7 +195,8 @@ impl Watchdog {
         }
     }
 
-    /// Handles a member's request that the online node `target` reset its host. All members check again that there is a reason to fence it.
+    /// Handles a member's request that the online node `target` reset its host. All members check
+    /// again that there is a reason to fence it.
     pub(crate) fn on_reset_request(
         &mut self,
         cx: &Context,
@@ -259,7 +272,8 @@ pub(crate) struct WatchdogHandler<'a> {
     pub(crate) shared: &'a SharedState,
     /// This node's evidence of quorum.
     pub(crate) leases: &'a Leases,
-    /// The lease acknowledgements, which tell whether a majority of the votes rules out a second quorate ring.
+    /// The lease acknowledgements, which tell whether a majority of the votes rules out a second
+    /// quorate ring.
     pub(crate) lease_acks: &'a LeaseAcks,
     /// How long corosync takes to declare a node lost.
     pub(crate) corosync_detection_time: Duration,
@@ -292,7 +306,8 @@ impl WatchdogHandler<'_> {
         );
         let is_news = match (&self.watchdog.lease, until) {
             (None, None) => false,
-            // This process has no evidence yet. The executor still has the earlier process's lease, which may last longer.
+            // This process has no evidence yet. The executor still has the earlier process's lease,
+            // which may last longer.
             (Some(_), Some(Instant::ZERO)) if !self.watchdog.is_resetting => false,
             (Some(old), Some(until)) => {
                 until < old.until
@@ -349,7 +364,8 @@ impl WatchdogHandler<'_> {
             .watchdog
             .configured_reset_delay(self.shared, self.corosync_detection_time)?;
         let stays = |id| intent::is_unmanaged(&self.shared.config, id);
-        // A node that leaves with unmanaged services still running must not be reset, so it withdraws its announcement.
+        // A node that leaves with unmanaged services still running must not be reset, so it
+        // withdraws its announcement.
         let leaves_services = self.is_leaving
             && self.watchdog.has_guarded(self.cx, self.shared)
             && self
@@ -392,7 +408,8 @@ impl Fencer<'_> {
                 }));
             }
         };
-        // An offline target has been reset once its delay has passed. That only counts on a ring that had a majority after that time.
+        // An offline target has been reset once its delay has passed. That only counts on a ring
+        // that had a majority after that time.
         if !self.cx.is_online(target) {
             wait.asked = None;
             let reset = self.peer_leases.after_silence(target, wait_of(reset_delay));

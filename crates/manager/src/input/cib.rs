@@ -1,7 +1,7 @@
 //! Prepares the scheduler's input from the shared configuration and status.
 //!
-//! The scheduler decides like Pacemaker. This module removes everything that would make it fence a healthy online node, or refuse the whole
-//! configuration because of one unsupported resource.
+//! The scheduler decides like Pacemaker. This module removes everything that would make it fence a
+//! healthy online node, or refuse the whole configuration because of one unsupported resource.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -23,8 +23,9 @@ use crate::resource::Agent;
 use crate::shared::status::Presence;
 use crate::{History, NodeId, NodeStatus, SharedState};
 
-/// A parameter that is added to the resources of source addresses, and that their agent never sees. A running address only gains or loses
-/// its lease by a restart, and adding or removing a parameter makes the scheduler plan that restart.
+/// A parameter that is added to the resources of source addresses, and that their agent never sees.
+/// A running address only gains or loses its lease by a restart, and adding or removing a parameter
+/// makes the scheduler plan that restart.
 pub(crate) const SOURCE_MARKER: &str = "ringwright-source";
 
 /// Creates a set with a single name-value pair that takes precedence over all other sets.
@@ -50,7 +51,8 @@ pub(crate) fn drop_pairs(sets: &mut [NvSet], which: impl Fn(&str, &str) -> bool)
     }
 }
 
-/// Returns the CIB to pass to the scheduler. `ring_members` are all nodes on the ring, with or without a manager.
+/// Returns the CIB to pass to the scheduler. `ring_members` are all nodes on the ring, with or
+/// without a manager.
 pub(crate) fn placement_input(
     shared: &SharedState,
     mut cib: Cib,
@@ -72,7 +74,8 @@ pub(crate) fn placement_input(
         name == "on-fail" && value == "fence"
     });
     if !blocked.is_empty() {
-        // Otherwise a failed stop of a deleted resource would block the node for all other resources.
+        // Otherwise a failed stop of a deleted resource would block the node for all other
+        // resources.
         for state in &mut cib.status.nodes {
             state.history.retain(|history| {
                 let id = base_id(&history.id);
@@ -167,8 +170,8 @@ pub(crate) fn for_each_primitive(cib: &mut Cib, edit: &mut dyn FnMut(&mut Primit
     }
 }
 
-/// Marks a resource as unmanaged if it can't be run. Bundles and remote nodes, which the scheduler would expand into several resources, are
-/// replaced by plain primitives.
+/// Marks a resource as unmanaged if it can't be run. Bundles and remote nodes, which the scheduler
+/// would expand into several resources, are replaced by plain primitives.
 fn leave_unmanaged(resource: &mut Resource, unrunnable: &BTreeMap<String, String>) {
     let unmanage = |primitive: &mut Primitive| {
         if !unrunnable.contains_key(primitive.attrs.id()) {
@@ -206,8 +209,8 @@ fn leave_unmanaged(resource: &mut Resource, unrunnable: &BTreeMap<String, String
     }
 }
 
-/// Marks all members of unmanaged groups and clones as unmanaged. The scheduler would otherwise plan their actions without the ordering
-/// that the group or clone implies.
+/// Marks all members of unmanaged groups and clones as unmanaged. The scheduler would otherwise
+/// plan their actions without the ordering that the group or clone implies.
 fn unmanage_members(document: &Cib, cib: &mut Cib) {
     let mut members = primitives(document);
     members.retain(|(_, sets)| is_inside_unmanaged_parent(document, sets));
@@ -221,8 +224,8 @@ fn unmanage_members(document: &Cib, cib: &mut Cib) {
     });
 }
 
-/// Removes `on-fail=fence` from all operations except `stop`, so that an online node first tries to stop the resource, and is only fenced
-/// if that fails.
+/// Removes `on-fail=fence` from all operations except `stop`, so that an online node first tries to
+/// stop the resource, and is only fenced if that fails.
 fn defer_fencing(primitive: &mut Primitive) {
     for op in &mut primitive.operations {
         if op.attrs.get("name") == Some("stop") {
@@ -237,7 +240,8 @@ fn defer_fencing(primitive: &mut Primitive) {
     }
 }
 
-/// Returns the resources that a member couldn't stop, but for which the member isn't fenced. The member's other resources keep running.
+/// Returns the resources that a member couldn't stop, but for which the member isn't fenced. The
+/// member's other resources keep running.
 fn stops_without_fencing(shared: &SharedState) -> BTreeSet<String> {
     let members = shared.nodes.values();
     let members = members.filter(|node| node.presence == Presence::Member);
@@ -250,7 +254,8 @@ fn stops_without_fencing(shared: &SharedState) -> BTreeSet<String> {
     stuck.map(|(id, _)| base_id(id).to_string()).collect()
 }
 
-/// Sets `on-fail=block` on the stop operation, so that a failed stop leaves the resource and its node as they are.
+/// Sets `on-fail=block` on the stop operation, so that a failed stop leaves the resource and its
+/// node as they are.
 fn block_stop(primitive: &mut Primitive) {
     let ops = &mut primitive.operations;
     let stop = ops
@@ -263,7 +268,8 @@ fn block_stop(primitive: &mut Primitive) {
     ops[place].attrs.set("on-fail", "block");
 }
 
-/// Returns the resources that a lost node holds only until its leases expire, with their agents. They needn't wait for fencing.
+/// Returns the resources that a lost node holds only until its leases expire, with their agents.
+/// They needn't wait for fencing.
 fn leased(config: &StoredCib) -> BTreeMap<String, Agent> {
     let cib = config.document();
     let all = primitives(cib).into_iter();
@@ -278,8 +284,8 @@ fn leased(config: &StoredCib) -> BTreeMap<String, Agent> {
     leased.collect()
 }
 
-/// Marks the leased resources as stopped on an offline node. The node has released them, or will have done so before another node starts
-/// them.
+/// Marks the leased resources as stopped on an offline node. The node has released them, or will
+/// have done so before another node starts them.
 fn mark_released(state: &mut NodeState, leased: &BTreeMap<String, Agent>) {
     state
         .history
@@ -299,8 +305,8 @@ fn startup_fencing(config: &StoredCib) -> bool {
     is_fencing_enabled(config) && can_fence(config) && config.setting("startup-fencing").is_on()
 }
 
-/// Adds a status for nodes that are in the configuration but unknown to the members. Such nodes only vote, or belong to another cluster, so
-/// they count as cleanly stopped.
+/// Adds a status for nodes that are in the configuration but unknown to the members. Such nodes
+/// only vote, or belong to another cluster, so they count as cleanly stopped.
 fn add_unknown_nodes(cib: &mut Cib) {
     for node in &cib.nodes {
         let id = node.attrs.id();

@@ -1,8 +1,9 @@
 //! Moves floating addresses away from interfaces that are down or unplugged.
 //!
-//! Each node lists its broken interfaces in a node attribute. This module bans an address from those nodes, unless the ban would stop a
-//! resource: an address on a broken interface is better than no address, because the programs that depend on it may still serve local
-//! clients. The resources that a node [avoids](embedded::AVOID) are banned in the same way.
+//! Each node lists its broken interfaces in a node attribute. This module bans an address from
+//! those nodes, unless the ban would stop a resource: an address on a broken interface is better
+//! than no address, because the programs that depend on it may still serve local clients. The
+//! resources that a node [avoids](embedded::AVOID) are banned in the same way.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -19,7 +20,8 @@ use crate::config::addresses::floating_addresses;
 use crate::shared::SharedState;
 use crate::shared::status::{NodeStatus, Presence};
 
-/// The node attribute with the names and networks of interfaces that are down or unplugged: `eth1 10.0.0.2/24`.
+/// The node attribute with the names and networks of interfaces that are down or unplugged:
+/// `eth1 10.0.0.2/24`.
 pub const UNPLUGGED: &str = "unplugged-interfaces";
 
 /// The prefix of the ids of the constraints that keep addresses off such interfaces.
@@ -55,7 +57,8 @@ fn is_within(ip: IpAddr, (host, prefix): (IpAddr, u32)) -> bool {
     differing >= prefix
 }
 
-/// Returns each pair of an address resource's id and the name of a member whose interface for that address is broken.
+/// Returns each pair of an address resource's id and the name of a member whose interface for that
+/// address is broken.
 pub(crate) fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a str, &'a str)> {
     let members = shared.nodes.values();
     let members = members.filter(|status| status.presence == Presence::Member);
@@ -74,8 +77,9 @@ pub(crate) fn unplugged<'a>(shared: &'a SharedState, cib: &'a Cib) -> Vec<(&'a s
     pairs.collect()
 }
 
-/// Bans addresses from the nodes whose interface is broken, and returns the resulting CIB and placement. An address isn't banned if that
-/// would stop a resource. Returns `None` if no address is banned.
+/// Bans addresses from the nodes whose interface is broken, and returns the resulting CIB and
+/// placement. An address isn't banned if that would stop a resource. Returns `None` if no address
+/// is banned.
 pub(crate) fn place_with_bans(
     shared: &SharedState,
     cib: &Cib,
@@ -88,7 +92,8 @@ pub(crate) fn place_with_bans(
             bans.push(pair);
         }
     }
-    // A source address stays where it is: the agent `IPsrcaddr` fails to stop without a carrier, which would get the node fenced.
+    // A source address stays where it is: the agent `IPsrcaddr` fails to stop without a carrier,
+    // which would get the node fenced.
     let is_source = |id: &str| {
         let mut all = primitives(cib).into_iter();
         all.any(|(it, _)| {
@@ -124,7 +129,8 @@ pub(crate) fn ban((id, node): &(&str, &str)) -> Constraint {
     Constraint::Location(ban)
 }
 
-/// Returns how many instances of each resource run after a placement, and how many of them are promoted.
+/// Returns how many instances of each resource run after a placement, and how many of them are
+/// promoted.
 fn running_counts(placed: &Placement) -> BTreeMap<(&str, bool), usize> {
     let mut roles: BTreeMap<&str, Role> = placed
         .now

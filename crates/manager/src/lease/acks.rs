@@ -1,11 +1,13 @@
 //! Lease renewal acknowledgements, which keep leases alive while the token is missing.
 //!
-//! One paused process stops the token for all members, and without tokens a holder has no evidence of quorum. The holder then asks the
-//! other members directly; with a very short lease it does so all the time. If members with more than half of all votes answer that they
-//! are still on its ring, no other ring can have been quorate when it asked.
+//! One paused process stops the token for all members, and without tokens a holder has no evidence
+//! of quorum. The holder then asks the other members directly; with a very short lease it does so
+//! all the time. If members with more than half of all votes answer that they are still on its
+//! ring, no other ring can have been quorate when it asked.
 //!
-//! Each member remembers whose renewals it has acknowledged, and reports that in every later membership, so that the wait for those leases
-//! starts from that time. The proof is in `docs/internals/leases.md`.
+//! Each member remembers whose renewals it has acknowledged, and reports that in every later
+//! membership, so that the wait for those leases starts from that time. The proof is in
+//! `docs/internals/leases.md`.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -42,7 +44,8 @@ impl Datagram {
         bytes.put_u32_le(MAGIC);
         bytes.put_u8(self.is_answer.into());
         bytes.put_u32_le(self.from.0);
-        // This space is reserved, because knet writes the receiver's id at this offset, as it does in every Totem frame.
+        // This space is reserved, because knet writes the receiver's id at this offset, as it does
+        // in every Totem frame.
         bytes.put_u32_le(0);
         bytes.extend(codec::encode(&(self.ring, self.number)));
         bytes.into()
@@ -64,7 +67,8 @@ impl Datagram {
     }
 }
 
-/// Returns the name of a managers' datagram for traces, or `None` if the bytes are any other kind of datagram.
+/// Returns the name of a managers' datagram for traces, or `None` if the bytes are any other kind
+/// of datagram.
 #[must_use]
 pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
     let datagram = Datagram::decode(bytes)?;
@@ -87,16 +91,19 @@ struct Request {
     acked_by: BTreeSet<NodeId>,
 }
 
-/// This node's requests for lease acknowledgements, and its answers to the requests of other members.
+/// This node's requests for lease acknowledgements, and its answers to the requests of other
+/// members.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LeaseAcks {
-    /// The votes of each node. Empty if more than half of these votes wouldn't rule out another quorate ring.
+    /// The votes of each node. Empty if more than half of these votes wouldn't rule out another
+    /// quorate ring.
     votes: BTreeMap<NodeId, u32>,
-    /// True while votequorum doesn't require a majority of these votes, for example with a quorum device.
+    /// True while votequorum doesn't require a majority of these votes, for example with a quorum
+    /// device.
     is_suspended: bool,
-    /// The requests sent within the last lease length, oldest first. Several are kept, because an answer may arrive after the next request
-    /// was sent.
+    /// The requests sent within the last lease length, oldest first. Several are kept, because an
+    /// answer may arrive after the next request was sent.
     requests: VecDeque<Request>,
     /// The ring that this node had installed before the present one.
     pub(crate) previous_ring: RingId,
@@ -118,12 +125,14 @@ impl LeaseAcks {
         }
     }
 
-    /// Returns true if a majority of the votes rules out any other quorate ring, so that acknowledgements count as evidence.
+    /// Returns true if a majority of the votes rules out any other quorate ring, so that
+    /// acknowledgements count as evidence.
     pub(crate) fn is_majority_required(&self) -> bool {
         !self.votes.is_empty() && !self.is_suspended
     }
 
-    /// Returns true if these nodes have more than half of all votes, and that excludes another quorate ring.
+    /// Returns true if these nodes have more than half of all votes, and that excludes another
+    /// quorate ring.
     pub(crate) fn is_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
         let sum =
             |votes: &mut dyn Iterator<Item = &u32>| votes.map(|&it| u64::from(it)).sum::<u64>();
@@ -131,8 +140,8 @@ impl LeaseAcks {
         self.is_majority_required() && ours * 2 > sum(&mut self.votes.values())
     }
 
-    /// Sets whether votequorum currently needs a majority of the nodelist's votes. Members acknowledge renewals only while it does.
-    /// Default: true.
+    /// Sets whether votequorum currently needs a majority of the nodelist's votes. Members
+    /// acknowledge renewals only while it does. Default: true.
     pub(crate) fn on_votes(&mut self, peer_leases: &mut PeerLeases, needs_majority: bool) {
         if needs_majority && self.is_suspended {
             peer_leases.distrust_earlier_majorities();
@@ -140,8 +149,8 @@ impl LeaseAcks {
         self.is_suspended = !needs_majority;
     }
 
-    /// Answers a request if `may_acknowledge` accepts its sender, or counts an acknowledgement. Returns true if the leases can be extended
-    /// now.
+    /// Answers a request if `may_acknowledge` accepts its sender, or counts an acknowledgement.
+    /// Returns true if the leases can be extended now.
     pub(crate) fn on_datagram(
         &mut self,
         cx: &Context,
@@ -151,8 +160,8 @@ impl LeaseAcks {
         may_acknowledge: impl Fn(NodeId) -> bool,
     ) -> bool {
         let Datagram { from, number, .. } = datagram;
-        // Members install a ring one after the other, as its token reaches them. So the holder may be one ring ahead of this node, or one
-        // ring behind.
+        // Members install a ring one after the other, as its token reaches them. So the holder may
+        // be one ring ahead of this node, or one ring behind.
         let is_adjacent = datagram.ring.seq > cx.ring.id.seq || datagram.ring == self.previous_ring;
         let is_with_us = datagram.ring == cx.ring.id
             || !datagram.is_answer && is_adjacent && cx.ring.members.contains(&from);
@@ -179,7 +188,8 @@ impl LeaseAcks {
         self.datagrams.pop_front()
     }
 
-    /// Counts an acknowledgement. Returns true if it completes a majority, which extends the leases.
+    /// Counts an acknowledgement. Returns true if it completes a majority, which extends the
+    /// leases.
     fn on_ack(&mut self, leases: &mut Leases, node: NodeId, number: u32) -> bool {
         let mut requests = self.requests.iter();
         let Some(index) = requests.position(|request| request.number == number) else {
@@ -197,7 +207,8 @@ impl LeaseAcks {
         is_complete
     }
 
-    /// Returns when this node has to ask the other members for acknowledgements. `lease` is the length of its leases.
+    /// Returns when this node has to ask the other members for acknowledgements. `lease` is the
+    /// length of its leases.
     pub(crate) fn poll_timeout(
         &self,
         cx: &Context,
@@ -224,7 +235,8 @@ impl LeaseAcks {
             return;
         }
         let (me, ring) = (cx.me, cx.ring.id);
-        // While the token arrives on time, it is enough to ask the majority that answered the last request first.
+        // While the token arrives on time, it is enough to ask the majority that answered the last
+        // request first.
         let is_well = cx.now < token_overdue_at(leases, lease);
         let last = self.requests.back().map(|last| &last.acked_by);
         let enough = last.filter(|last| is_well && self.is_majority(*last));
@@ -253,8 +265,9 @@ impl LeaseAcks {
     }
 }
 
-/// Returns when the token counts as missing. On an idle ring, the evidence may normally be half a lease old. After that time the holder
-/// asks all members as often as it may, because a member stops acknowledging once it has installed a ring without the holder.
+/// Returns when the token counts as missing. On an idle ring, the evidence may normally be half a
+/// lease old. After that time the holder asks all members as often as it may, because a member
+/// stops acknowledging once it has installed a ring without the holder.
 fn token_overdue_at(leases: &Leases, lease: Duration) -> Instant {
     leases.token_evidence().unwrap_or_default() + lease / 2
 }

@@ -1,10 +1,11 @@
 //! Leases on resources, which keep two nodes from holding the same address without any fencing.
 //!
-//! A node may hold a leased resource only for a fixed time after its last *evidence of quorum*, which is normally a visit of the token on a
-//! quorate ring. Other nodes wait for that time before they take over. This file tracks the leases that this node holds, and its evidence.
-//! `quorum` judges whether a ring's quorum is exclusive, `peers` works out how long to wait for
-//! other nodes' leases, `policy` announces the length of this node's leases, and `plan::gate`
-//! decides when a start may begin.
+//! A node may hold a leased resource only for a fixed time after its last *evidence of quorum*,
+//! which is normally a visit of the token on a quorate ring. Other nodes wait for that time before
+//! they take over. This file tracks the leases that this node holds, and its evidence. `quorum`
+//! judges whether a ring's quorum is exclusive, `peers` works out how long to wait for other nodes'
+//! leases, `policy` announces the length of this node's leases, and `plan::gate` decides when a
+//! start may begin.
 //!
 //! The chapter `docs/internals/leases.md` explains the whole scheme.
 
@@ -32,8 +33,8 @@ use ringwright_totem::tuning::TIMER_ERROR_MAX;
 
 use crate::{Instant, RingId};
 
-/// Returns how long other nodes wait after the last evidence of a holder with this lease. Both clocks may be off by 1 %, so
-/// this is 1.01 / 0.99 of the lease, rounded up, plus a small margin.
+/// Returns how long other nodes wait after the last evidence of a holder with this lease. Both
+/// clocks may be off by 1 %, so this is 1.01 / 0.99 of the lease, rounded up, plus a small margin.
 #[must_use]
 pub fn wait_of(lease: Duration) -> Duration {
     lease + lease * 21 / 1000 + TIMER_ERROR_MAX
@@ -43,26 +44,30 @@ pub fn wait_of(lease: Duration) -> Duration {
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct HeldLease {
-    /// The end of the lease that the executor has confirmed. It is `None` for a resource that a probe has found here, until its first
-    /// renewal.
+    /// The end of the lease that the executor has confirmed. It is `None` for a resource that a
+    /// probe has found here, until its first renewal.
     until: Option<Instant>,
-    /// The latest end that was requested from the executor, whether or not the executor has confirmed it.
+    /// The latest end that was requested from the executor, whether or not the executor has
+    /// confirmed it.
     requested_until: Option<Instant>,
     /// True while a renewal is waiting for the executor's answer.
     renewing: bool,
-    /// True while the resource is being started, which may take longer than its first lease. Only the executor knows whether the resource
-    /// is here yet.
+    /// True while the resource is being started, which may take longer than its first lease. Only
+    /// the executor knows whether the resource is here yet.
     starting: bool,
 }
 
 impl HeldLease {
-    /// Returns true if the end of the lease should be moved to `until`. `lease` is the current length of leases.
+    /// Returns true if the end of the lease should be moved to `until`. `lease` is the current
+    /// length of leases.
     fn is_due(&self, now: Instant, until: Instant, lease: Duration) -> bool {
-        // Compare with the end that the executor has confirmed, because the executor may not have carried out the last request.
+        // Compare with the end that the executor has confirmed, because the executor may not have
+        // carried out the last request.
         let lengthens = self
             .until
             .is_none_or(|old| until > old + lease / (2 * timers::RENEWALS));
-        // After the length of leases was reduced, the end moves back, but not so far that the lease would be about to expire.
+        // After the length of leases was reduced, the end moves back, but not so far that the lease
+        // would be about to expire.
         let shortens =
             !self.starting && self.requested_until > Some(until) && until > now + lease / 2;
         !self.renewing && (lengthens && until > now || shortens)
@@ -73,18 +78,21 @@ impl HeldLease {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Leases {
-    /// The last time at which a majority was known to be with this node, by their acknowledgements or by a token on a ring whose quorum
-    /// isn't known yet. This evidence can renew a lease, but can't start a new lease.
+    /// The last time at which a majority was known to be with this node, by their acknowledgements
+    /// or by a token on a ring whose quorum isn't known yet. This evidence can renew a lease, but
+    /// can't start a new lease.
     majority_seen_at: Option<Instant>,
     /// The installed ring.
     ring: Option<RingId>,
     /// True if the installed ring is quorate, or if the cluster ignores quorum.
     quorate: bool,
-    /// True if the installed ring has more than half of all votes, but votequorum hasn't reported on it yet.
+    /// True if the installed ring has more than half of all votes, but votequorum hasn't reported
+    /// on it yet.
     is_majority: bool,
     /// The ring of the last token, and when the token was accepted.
     last_token: Option<(RingId, Instant)>,
-    /// The last evidence of quorum from a token: the ring, and the time of the token's previous visit.
+    /// The last evidence of quorum from a token: the ring, and the time of the token's previous
+    /// visit.
     evidence: Option<(RingId, Instant)>,
     /// The last such evidence on a ring that may hold leases.
     lease_evidence: Option<(RingId, Instant)>,
@@ -92,17 +100,19 @@ pub(crate) struct Leases {
     length_max: Option<Duration>,
     /// The resources that are held on a lease or are being started.
     held: BTreeMap<String, HeldLease>,
-    /// Resources that no longer count as held but may still be on this host, with the latest end of their leases. The end is `None` for a
-    /// lease of an earlier process.
+    /// Resources that no longer count as held but may still be on this host, with the latest end of
+    /// their leases. The end is `None` for a lease of an earlier process.
     released: BTreeMap<String, Option<Instant>>,
     /// The time by which the leases of an earlier process have ended.
     pub(crate) leftovers_end: Instant,
-    /// When leases were last renewed, and with which length. It is `None` if a new resource needs a renewal at once.
+    /// When leases were last renewed, and with which length. It is `None` if a new resource needs a
+    /// renewal at once.
     renewed_at: Option<(Instant, Duration)>,
 }
 
 impl Leases {
-    /// Processes the token's last visits. Call this after every input to the ring. Returns true if they may extend a lease.
+    /// Processes the token's last visits. Call this after every input to the ring. Returns true if
+    /// they may extend a lease.
     ///
     /// `judge` gets the time of the evidence on a quorate ring. It returns the time that counts for
     /// leases, which is no later, with a limit for their length. It returns `None` if the ring may
@@ -114,7 +124,8 @@ impl Leases {
     ) -> bool {
         let before = (self.last_token, self.evidence, self.lease_evidence);
         self.last_token = Some((visits.ring_id, visits.accepted));
-        // The evidence is dated at the token's previous visit: between the two visits, every member has had the token.
+        // The evidence is dated at the token's previous visit: between the two visits, every member
+        // has had the token.
         match visits
             .previous
             .filter(|_| self.ring == Some(visits.ring_id))
@@ -138,7 +149,8 @@ impl Leases {
         (self.quorate, self.is_majority) = (false, false);
     }
 
-    /// Notes that the installed ring has more than half of all votes. Its tokens can then renew leases before votequorum has reported.
+    /// Notes that the installed ring has more than half of all votes. Its tokens can then renew
+    /// leases before votequorum has reported.
     pub(crate) fn on_majority(&mut self) {
         self.is_majority = true;
     }
@@ -148,7 +160,8 @@ impl Leases {
         (self.quorate, self.is_majority) = (quorate, false);
     }
 
-    /// Notes that members with more than half of all votes have acknowledged a renewal request that this node sent at `at`.
+    /// Notes that members with more than half of all votes have acknowledged a renewal request that
+    /// this node sent at `at`.
     pub(crate) fn on_majority_seen(&mut self, at: Instant) {
         self.majority_seen_at = self.majority_seen_at.max(Some(at));
     }
@@ -163,7 +176,8 @@ impl Leases {
         self.evidence.map(|(_, at)| at).max(self.majority_seen_at)
     }
 
-    /// Returns until when a resource may be held, given the last evidence and leases of this length. Returns `None` without any evidence.
+    /// Returns until when a resource may be held, given the last evidence and leases of this
+    /// length. Returns `None` without any evidence.
     pub(crate) fn lease_end(&self, lease: Duration) -> Option<Instant> {
         let by_token = self.token_evidence().map(|at| at + self.limited(lease));
         by_token.max(self.majority_seen_at.map(|at| at + lease))
@@ -205,7 +219,8 @@ impl Leases {
         }
     }
 
-    /// Notes that the executor was asked to start a resource with a lease that ends at `until`. The lease is renewed from now on.
+    /// Notes that the executor was asked to start a resource with a lease that ends at `until`. The
+    /// lease is renewed from now on.
     pub(crate) fn begin(&mut self, resource: &str, until: Instant) {
         let held = HeldLease {
             until: Some(until),
@@ -217,7 +232,8 @@ impl Leases {
         self.renewed_at = None;
     }
 
-    /// Notes that a resource is held from now on. `until` is `None` if a probe has found the resource here.
+    /// Notes that a resource is held from now on. `until` is `None` if a probe has found the
+    /// resource here.
     pub(crate) fn hold(&mut self, resource: &str, until: Option<Instant>) {
         let held = self.held.entry(resource.to_string()).or_insert(HeldLease {
             until,
@@ -258,7 +274,8 @@ impl Leases {
         self.held.get(resource).is_some_and(|held| !held.starting)
     }
 
-    /// Returns true if a probe has found the resource here, and its lease hasn't been renewed by this process yet.
+    /// Returns true if a probe has found the resource here, and its lease hasn't been renewed by
+    /// this process yet.
     pub(crate) fn is_found(&self, resource: &str) -> bool {
         self.held
             .get(resource)
@@ -325,7 +342,8 @@ impl Leases {
         if let Some(held) = self.held.get_mut(resource) {
             held.renewing = false;
             match until {
-                // While a start is running, the start may still overwrite the end, so only the later of the two ends is certain.
+                // While a start is running, the start may still overwrite the end, so only the
+                // later of the two ends is certain.
                 Some(_) if !held.starting => {
                     (held.until, held.requested_until) = (until, until);
                     self.released.remove(resource);
@@ -466,7 +484,8 @@ mod tests {
     fn margin_covers_one_percent_clock_drift() {
         for seconds in [3, 5, 8, 60, 3600] {
             let lease = Duration::from_secs(seconds);
-            // The holder's clock runs slow, the survivor's fast. Values are nanoseconds of true time.
+            // The holder's clock runs slow, the survivor's fast. Values are nanoseconds of true
+            // time.
             let holder = lease.as_nanos() * 100 / 99;
             let survivor = wait_of(lease).as_nanos() * 100 / 101;
             assert!(survivor >= holder, "{seconds} s");

@@ -1,7 +1,9 @@
-//! An extra check before starts in a partition that is quorate without a majority, as with `two_node`.
+//! An extra check before starts in a partition that is quorate without a majority, as with
+//! `two_node`.
 //!
-//! The nodes that such a partition has lost may be alive, and quorate too. If the fault is in this host's own connection, taking over would
-//! only draw clients away from the working nodes. So the executor first has to confirm that this host is connected to the network.
+//! The nodes that such a partition has lost may be alive, and quorate too. If the fault is in this
+//! host's own connection, taking over would only draw clients away from the working nodes. So the
+//! executor first has to confirm that this host is connected to the network.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -16,10 +18,11 @@ use crate::shared::status::{NodeStatus, Presence};
 use crate::sync::context::Context;
 use crate::sync::outbox::Effects;
 
-/// The network checks that were requested on the current ring, by name. The value is the attempt id while the check runs, and `None` once
-/// it has passed.
+/// The network checks that were requested on the current ring, by name. The value is the attempt id
+/// while the check runs, and `None` once it has passed.
 ///
-/// Each address has a check of its own, for its interface. All other resources share the check with the empty name.
+/// Each address has a check of its own, for its interface. All other resources share the check with
+/// the empty name.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct NetworkChecks(BTreeMap<String, Option<AttemptId>>);
@@ -34,7 +37,8 @@ fn check_name(action: &Action) -> &str {
 }
 
 impl NetworkChecks {
-    /// Returns true if the action starts something, and the executor hasn't yet confirmed that this host is connected.
+    /// Returns true if the action starts something, and the executor hasn't yet confirmed that this
+    /// host is connected.
     pub(crate) fn is_missing(&self, action: &Action) -> bool {
         action.agent.starts_something() && self.0.get(check_name(action)) != Some(&None)
     }

@@ -1,4 +1,5 @@
-//! Reads the cluster option `ringwright-lease`, which turns leases off or sets their length, and warns if that length is too short.
+//! Reads the cluster option `ringwright-lease`, which turns leases off or sets their length, and
+//! warns if that length is too short.
 
 use alloc::format;
 use alloc::string::String;
@@ -10,8 +11,8 @@ use super::timers::LEASE_MIN;
 use crate::config::options::has_leases;
 use crate::config::stored_cib::StoredCib;
 
-/// Returns the longest lease for addresses; `None` if leases are off. `default` applies if the option sets no length, and `min` is the
-/// shortest length that all members can keep.
+/// Returns the longest lease for addresses; `None` if leases are off. `default` applies if the
+/// option sets no length, and `min` is the shortest length that all members can keep.
 pub(crate) fn lease(config: &StoredCib, default: Duration, min: Duration) -> Option<Duration> {
     let configured = configured_lease(config);
     let configured = configured.map(|lease| lease.max(LEASE_MIN.min(min)));
@@ -23,8 +24,8 @@ pub(crate) fn configured_lease(config: &StoredCib) -> Option<Duration> {
     config.frequent().lease
 }
 
-/// Returns a warning if the configured lease is too short: either for the members' kernels, or for a patient ring, which waits `pause` for
-/// a silent node. `lease` is the length in force.
+/// Returns a warning if the configured lease is too short: either for the members' kernels, or for
+/// a patient ring, which waits `pause` for a silent node. `lease` is the length in force.
 pub(crate) fn short_lease(
     config: &StoredCib,
     lease: Option<Duration>,

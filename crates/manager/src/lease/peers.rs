@@ -1,8 +1,10 @@
-//! What this node knows about the leases of other nodes: how long they may be, and when each absent node last had evidence of quorum. From
-//! this follows the earliest time at which this node may take over a resource.
+//! What this node knows about the leases of other nodes: how long they may be, and when each absent
+//! node last had evidence of quorum. From this follows the earliest time at which this node may
+//! take over a resource.
 //!
-//! A node gets evidence only from a majority. So while a majority has stayed with this node, no node that comes and goes can have extended
-//! a lease unnoticed, and no such node delays a failover. The proof is in `docs/internals/leases.md`.
+//! A node gets evidence only from a majority. So while a majority has stayed with this node, no
+//! node that comes and goes can have extended a lease unnoticed, and no such node delays a
+//! failover. The proof is in `docs/internals/leases.md`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -23,7 +25,8 @@ use crate::{Instant, NodeId, RingId};
 struct AnnouncedLength {
     /// No lease of the node is longer than this. It is zero if the node holds no lease.
     longest: Duration,
-    /// The length that the node would give to a new lease. It is `None` if the announcement was only passed on by another member.
+    /// The length that the node would give to a new lease. It is `None` if the announcement was
+    /// only passed on by another member.
     length: Option<Duration>,
     /// When this node learnt of the announcement.
     learnt: Instant,
@@ -65,27 +68,30 @@ struct PeerLease {
     joined: Option<Instant>,
     /// When this node last accepted a token on a ring that included the node.
     last_shared_token: Instant,
-    /// When this node last gave the node evidence that other members can't know about: by acknowledging a renewal, or by passing the token
-    /// on a ring that was never installed.
+    /// When this node last gave the node evidence that other members can't know about: by
+    /// acknowledging a renewal, or by passing the token on a ring that was never installed.
     supported_here: Option<Instant>,
     /// The latest such support that any member has reported.
     supported: Option<PastTime>,
-    /// A time after which the node has had no evidence from a token. It is only meaningful while the node is absent, or after its process
-    /// has restarted.
+    /// A time after which the node has had no evidence from a token. It is only meaningful while
+    /// the node is absent, or after its process has restarted.
     no_evidence_after: PastTime,
     /// Until when the absent node may have had evidence on a ring that the shared state knows
     /// nothing about. It may hold any resource then, whatever that state says.
     suspected_until: Option<Instant>,
     /// True if the node's limit for leases is part of the shared state.
     is_known: bool,
-    /// The node's last announcement. It is `None` if the node may have replaced it on a ring without this node.
+    /// The node's last announcement. It is `None` if the node may have replaced it on a ring
+    /// without this node.
     announced: Option<AnnouncedLength>,
-    /// The id of the request that asked the node's host to release its leases, and when the host confirmed that. It is only valid for the
-    /// current ring, because a node that joins may have allowed the absent node to start again.
+    /// The id of the request that asked the node's host to release its leases, and when the host
+    /// confirmed that. It is only valid for the current ring, because a node that joins may have
+    /// allowed the absent node to start again.
     revoked: Option<(AttemptId, Option<Instant>)>,
 }
 
-/// What is known about the leases of all nodes that are or were in the nodelist. A removed node may still have a lease.
+/// What is known about the leases of all nodes that are or were in the nodelist. A removed node may
+/// still have a lease.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct PeerLeases {
@@ -95,13 +101,16 @@ pub(crate) struct PeerLeases {
     unknown_node_wait: Duration,
     /// When any node last joined this node's ring.
     last_join: Instant,
-    /// The time since which a majority has been on every ring of this node. Since then, no quorate ring can have existed without this node.
+    /// The time since which a majority has been on every ring of this node. Since then, no quorate
+    /// ring can have existed without this node.
     majority_since: Instant,
-    /// The earliest value for `majority_since`. Before this time, quorum may have been possible without a majority of the present nodelist.
+    /// The earliest value for `majority_since`. Before this time, quorum may have been possible
+    /// without a majority of the present nodelist.
     majority_since_min: Instant,
     /// The installed ring.
     ring: RingId,
-    /// The ring of the last token, when that token was accepted, and the ring's members if they are known.
+    /// The ring of the last token, when that token was accepted, and the ring's members if they are
+    /// known.
     last_token: Option<(RingId, Instant, Option<Vec<NodeId>>)>,
     /// What is known about each node, including this node.
     nodes: BTreeMap<NodeId, PeerLease>,
@@ -128,8 +137,8 @@ impl PeerLeases {
         peers
     }
 
-    /// Applies a changed nodelist or changed timers. Nodes that haven't received the change may still use the old timers for their leases,
-    /// and the old nodelist for their majority.
+    /// Applies a changed nodelist or changed timers. Nodes that haven't received the change may
+    /// still use the old timers for their leases, and the old nodelist for their majority.
     pub(crate) fn reconfigure(&mut self, quorum: &Exclusivity, timing: &Timing) {
         for (node, _) in &quorum.votes {
             self.node(*node);
@@ -159,13 +168,14 @@ impl PeerLeases {
         })
     }
 
-    /// Returns the time by which the leases of an earlier process on this host have ended, if none is longer than `longest`.
+    /// Returns the time by which the leases of an earlier process on this host have ended, if none
+    /// is longer than `longest`.
     pub(crate) fn leftovers_end(&self, longest: Duration) -> Instant {
         self.start + self.unknown_node_wait.max(wait_of(longest))
     }
 
-    /// Notes that this node accepted a token of `ring` at the time `accepted`. `members` returns that ring's members, if they are still
-    /// known.
+    /// Notes that this node accepted a token of `ring` at the time `accepted`. `members` returns
+    /// that ring's members, if they are still known.
     pub(crate) fn on_token(
         &mut self,
         ring: RingId,
@@ -181,7 +191,8 @@ impl PeerLeases {
         }
     }
 
-    /// Notes when the members of the last token's ring were last seen, because this node has left that ring.
+    /// Notes when the members of the last token's ring were last seen, because this node has left
+    /// that ring.
     fn close_ring(&mut self) {
         let Some((ring, at, members)) = self.last_token.take() else {
             return;
@@ -189,9 +200,10 @@ impl PeerLeases {
         for (node, other) in &mut self.nodes {
             if members.as_ref().is_none_or(|all| all.contains(node)) {
                 other.last_shared_token = at;
-                // This node gave up the ring without installing it, but other members may have installed it. They can't tell from this
-                // node's next ring that it took part, so it has to report that. It may also have acknowledged a renewal after that token,
-                // so the later time is kept.
+                // This node gave up the ring without installing it, but other members may have
+                // installed it. They can't tell from this node's next ring that it took part, so it
+                // has to report that. It may also have acknowledged a renewal after that token, so
+                // the later time is kept.
                 if ring != self.ring {
                     other.supported_here = other.supported_here.max(Some(at));
                 }
@@ -199,8 +211,9 @@ impl PeerLeases {
         }
     }
 
-    /// Handles the installation of a ring. `joined` are the members that weren't on this node's last ring. `is_majority` returns true for a
-    /// set of nodes that overlaps every possible quorate ring.
+    /// Handles the installation of a ring. `joined` are the members that weren't on this node's
+    /// last ring. `is_majority` returns true for a set of nodes that overlaps every possible
+    /// quorate ring.
     pub(crate) fn on_ring(
         &mut self,
         now: Instant,
@@ -223,8 +236,8 @@ impl PeerLeases {
         self.majority_since = majority_since;
         for other in self.nodes.values_mut() {
             other.revoked = None;
-            // Before that time, a quorate ring may have existed without this node. Any node may have had evidence there, and may have
-            // announced another length.
+            // Before that time, a quorate ring may have existed without this node. Any node may
+            // have had evidence there, and may have announced another length.
             other.announced = other
                 .announced
                 .filter(|announced| announced.learnt > majority_since);
@@ -250,8 +263,8 @@ impl PeerLeases {
         self.majority_since
     }
 
-    /// Finds the time since which a majority has been on every ring of this node, by adding up the members in the order in which they
-    /// joined.
+    /// Finds the time since which a majority has been on every ring of this node, by adding up the
+    /// members in the order in which they joined.
     fn find_majority_since(&self, is_majority: impl Fn(&[NodeId]) -> bool) -> Instant {
         let members = self.nodes.iter();
         let mut by_age: Vec<_> = members
@@ -260,14 +273,15 @@ impl PeerLeases {
         by_age.sort_unstable();
         let (times, nodes): (Vec<_>, Vec<_>) = by_age.into_iter().unzip();
         let youngest_needed = (0..nodes.len()).find(|last| is_majority(&nodes[..=*last]));
-        // Where less than a majority can be quorate, any node that joins may come from a quorate ring.
+        // Where less than a majority can be quorate, any node that joins may come from a quorate
+        // ring.
         youngest_needed.map_or(self.last_join, |last| {
             times[last].max(self.majority_since_min)
         })
     }
 
-    /// Handles a member's departure from the managers' group. If the node is still on the ring, its process was restarted, and the old
-    /// process may have had evidence until now.
+    /// Handles a member's departure from the managers' group. If the node is still on the ring, its
+    /// process was restarted, and the old process may have had evidence until now.
     pub(crate) fn on_departed(&mut self, now: Instant, node: NodeId) {
         let other = self.node(node);
         if other.joined.is_some() {
@@ -282,7 +296,8 @@ impl PeerLeases {
 
     /// Records the lease policy that a node has announced.
     pub(crate) fn on_policy(&mut self, now: Instant, node: NodeId, policy: &LeasePolicy) {
-        // A new process that hasn't started anything yet changes nothing: what its predecessor has announced still applies.
+        // A new process that hasn't started anything yet changes nothing: what its predecessor has
+        // announced still applies.
         if policy.length.is_none() && !policy.holds {
             return;
         }
@@ -304,8 +319,8 @@ impl PeerLeases {
         self.node(holder).supported_here = Some(now);
     }
 
-    /// Returns the nodes to which this node has given evidence that other members can't know about, each with how long ago that was. This
-    /// goes into the `Hello`.
+    /// Returns the nodes to which this node has given evidence that other members can't know about,
+    /// each with how long ago that was. This goes into the `Hello`.
     pub(crate) fn privately_acknowledged_nodes(&self, now: Instant) -> Vec<(NodeId, Duration)> {
         let age =
             |(node, other): (&NodeId, &PeerLease)| Some((*node, now.since(other.supported_here?)));
@@ -333,8 +348,8 @@ impl PeerLeases {
         (self.ring, absences.collect())
     }
 
-    /// Records the [`Self::absences`] that a member has reported. A node that has just joined thus waits no longer than the members that
-    /// stayed.
+    /// Records the [`Self::absences`] that a member has reported. A node that has just joined thus
+    /// waits no longer than the members that stayed.
     pub(crate) fn on_absences(&mut self, now: Instant, (ring, absences): &(RingId, Vec<Absence>)) {
         // A report from an earlier ring says nothing about the time since.
         for absence in absences.iter().filter(|_| *ring == self.ring) {
@@ -363,7 +378,8 @@ impl PeerLeases {
         })
     }
 
-    /// Returns when a node's leases have certainly expired. `longest` is the longest lease of any node that the members know.
+    /// Returns when a node's leases have certainly expired. `longest` is the longest lease of any
+    /// node that the members know.
     fn expiry_of(&self, node: NodeId, longest: Duration) -> Instant {
         let other = self.nodes.get(&node).copied().unwrap_or_default();
         let wait = match other.announced {
@@ -376,7 +392,8 @@ impl PeerLeases {
         revoked.map_or(over, |revoked| revoked.min(over))
     }
 
-    /// Returns when the leases of all `holders` have expired. `None` stands for all nodes that aren't `members`.
+    /// Returns when the leases of all `holders` have expired. `None` stands for all nodes that
+    /// aren't `members`.
     pub(crate) fn expiry_of_all(
         &self,
         holders: Option<&BTreeSet<NodeId>>,
@@ -395,7 +412,8 @@ impl PeerLeases {
         absent.map(free).max().max(suspected)
     }
 
-    /// Returns absent nodes whose hosts haven't been asked to release their leases: those in `holders`, or all if it is empty.
+    /// Returns absent nodes whose hosts haven't been asked to release their leases: those in
+    /// `holders`, or all if it is empty.
     pub(crate) fn not_yet_revoked(&self, holders: &BTreeSet<NodeId>) -> Vec<NodeId> {
         let nodes = self.nodes.iter();
         let unasked = nodes.filter(|(_, other)| other.joined.is_none() && other.revoked.is_none());
@@ -410,8 +428,8 @@ impl PeerLeases {
         self.node(node).revoked = Some((attempt, None));
     }
 
-    /// Notes that a host has confirmed the release of its leases. Returns the host's node, or `None` if the request wasn't made on the
-    /// current ring.
+    /// Notes that a host has confirmed the release of its leases. Returns the host's node, or
+    /// `None` if the request wasn't made on the current ring.
     pub(crate) fn on_revoked(&mut self, now: Instant, attempt: AttemptId) -> Option<NodeId> {
         let mut nodes = self.nodes.iter_mut();
         let (node, other) =
@@ -482,7 +500,8 @@ mod tests {
         assert_eq!(free(&after_the_loss_of_node_4()), at(1000) + wait_of(SHORT));
     }
 
-    /// A new ring gets stuck after its first tokens, and the holder goes on asking for acknowledgements.
+    /// A new ring gets stuck after its first tokens, and the holder goes on asking for
+    /// acknowledgements.
     #[test]
     fn a_ring_that_is_given_up_does_not_hide_a_later_acknowledgement() {
         let mut peers = new(0);

@@ -1,9 +1,11 @@
-//! This node's *lease policy*: how long its leases are, whether it holds any, and which addresses it holds without a lease.
+//! This node's *lease policy*: how long its leases are, whether it holds any, and which addresses
+//! it holds without a lease.
 //!
-//! The node announces its policy in an ordered message, and the other members rely on it once the node is lost. So the node announces a
-//! stricter policy only after its kernel already keeps to it. It acts on a looser policy (a longer lease, a first lease, or an address
-//! without a lease) only after all members have received it. By default, a lease is just long enough to outlast any pause that doesn't
-//! change the ring. The proof is in `docs/internals/leases.md`.
+//! The node announces its policy in an ordered message, and the other members rely on it once the
+//! node is lost. So the node announces a stricter policy only after its kernel already keeps to it.
+//! It acts on a looser policy (a longer lease, a first lease, or an address without a lease) only
+//! after all members have received it. By default, a lease is just long enough to outlast any pause
+//! that doesn't change the ring. The proof is in `docs/internals/leases.md`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
@@ -67,8 +69,8 @@ pub(crate) struct OwnLeasePolicy {
     expects_lease: bool,
     /// The shortest lease that a member may hold; `None` if nothing is leased.
     shortest: Option<Duration>,
-    /// An increase of the shortest lease that the members have announced, and when this node saw the announcement. The members may not be
-    /// using the longer lease yet.
+    /// An increase of the shortest lease that the members have announced, and when this node saw
+    /// the announcement. The members may not be using the longer lease yet.
     pending_shortest: Option<(Instant, Duration)>,
 }
 
@@ -100,23 +102,25 @@ impl OwnLeasePolicy {
         }
     }
 
-    /// Takes over the unleased resources that the members know from an earlier process of this node, as if this process had announced them.
-    /// `may_be_here` returns false for resources that a probe has found stopped meanwhile.
+    /// Takes over the unleased resources that the members know from an earlier process of this
+    /// node, as if this process had announced them. `may_be_here` returns false for resources that
+    /// a probe has found stopped meanwhile.
     pub(super) fn inherit(&mut self, left: &BTreeSet<String>, may_be_here: impl Fn(&str) -> bool) {
         self.announced.unleased.extend(left.iter().cloned());
         self.unleased
             .extend(left.iter().filter(|id| may_be_here(id)).cloned());
     }
 
-    /// Handles the start of a new membership. New members only learn of the policy from this node's `Hello`, so an unfinished announcement
-    /// starts again.
+    /// Handles the start of a new membership. New members only learn of the policy from this node's
+    /// `Hello`, so an unfinished announcement starts again.
     pub(crate) fn on_members(&mut self) {
         if self.progress != AnnouncementProgress::ReceivedByAll {
             self.progress = AnnouncementProgress::Sent;
         }
     }
 
-    /// Returns a time within which the ring, in its present mode, has dropped a lost node and is working again.
+    /// Returns a time within which the ring, in its present mode, has dropped a lost node and is
+    /// working again.
     pub(crate) fn outage_bound(&self) -> Duration {
         self.lengths.needed_length(self.conditions, false)
     }
@@ -127,18 +131,21 @@ impl OwnLeasePolicy {
         shared: &SharedState,
         leases: &Leases,
     ) -> Option<Duration> {
-        // After leases are switched off, existing leases are still renewed until their addresses have been started again without a lease.
+        // After leases are switched off, existing leases are still renewed until their addresses
+        // have been started again without a lease.
         let is_needed = has_leases(&shared.config) || leases.is_holding();
         is_needed.then_some(self.current_length)
     }
 
-    /// Returns how long a datagram may be queued behind the ring's messages, so that lease acknowledgements still arrive in time; `None`
-    /// without leases. A holder asks when half of its lease is left, and both its request and the answer may be queued.
+    /// Returns how long a datagram may be queued behind the ring's messages, so that lease
+    /// acknowledgements still arrive in time; `None` without leases. A holder asks when half of its
+    /// lease is left, and both its request and the answer may be queued.
     pub(crate) fn queueing_max(&self) -> Option<Duration> {
         self.shortest.map(|lease| lease / 4)
     }
 
-    /// Handles a member's announcement of its lease policy. It counts at once, whether or not the members have settled.
+    /// Handles a member's announcement of its lease policy. It counts at once, whether or not the
+    /// members have settled.
     pub(crate) fn on_announced(
         &mut self,
         cx: &Context,
@@ -163,7 +170,8 @@ impl SharedState {
         }
     }
 
-    /// Raises the lease lengths that the members assume for a node whose own announcement they can't rely on.
+    /// Raises the lease lengths that the members assume for a node whose own announcement they
+    /// can't rely on.
     pub(crate) fn raise_lease_bounds(&mut self, policy: &LeasePolicy) {
         self.default_lease = self.default_lease.max(policy.limit.min(TIME_MAX));
         self.longest_announced_lease = self
@@ -176,7 +184,8 @@ impl SharedState {
         super::option::lease(&self.config, self.default_lease, self.lease_min)
     }
 
-    /// Returns the longest lease that a node may hold if its own announcement is unknown or outdated.
+    /// Returns the longest lease that a node may hold if its own announcement is unknown or
+    /// outdated.
     pub(crate) fn longest_lease(&self) -> Duration {
         let configured = configured_lease(&self.config).unwrap_or_default();
         self.default_lease
@@ -184,8 +193,9 @@ impl SharedState {
             .max(configured)
     }
 
-    /// Returns true if the configuration has resources that a new ring may stop or restart: anything but leases, health checks and
-    /// fence devices. They need a [patient](ringwright_totem::ring::Mode) ring.
+    /// Returns true if the configuration has resources that a new ring may stop or restart:
+    /// anything but leases, health checks and fence devices. They need a
+    /// [patient](ringwright_totem::ring::Mode) ring.
     pub(crate) fn has_services(&self, own: &NodeStatus) -> bool {
         let (config, found) = (&self.config, self.config.resource_kinds());
         // A deleted service runs until it is stopped.
@@ -213,7 +223,8 @@ pub(crate) struct LeasePolicyHandler<'a> {
     pub(crate) local: &'a JobQueue,
     /// What the other nodes have announced.
     pub(crate) peer_leases: &'a PeerLeases,
-    /// The lease acknowledgements, which tell whether the other members can acknowledge this node's renewals.
+    /// The lease acknowledgements, which tell whether the other members can acknowledge this node's
+    /// renewals.
     pub(crate) lease_acks: &'a LeaseAcks,
     /// The ring's quorum, which tells whether a successor would learn of a looser policy.
     pub(crate) lease_quorum: &'a LeaseQuorum,
@@ -221,7 +232,8 @@ pub(crate) struct LeasePolicyHandler<'a> {
     pub(crate) suspended: &'a BTreeSet<String>,
     /// True while a transition is being carried out.
     pub(crate) in_transition: bool,
-    /// This node's leases. The handler only changes the time at which the leases of an earlier process end.
+    /// This node's leases. The handler only changes the time at which the leases of an earlier
+    /// process end.
     pub(crate) leases: &'a mut Leases,
     /// This node's lease policy.
     pub(crate) lease_policy: &'a mut OwnLeasePolicy,
@@ -266,19 +278,19 @@ impl LeasePolicyHandler<'_> {
             && self.lease_acks.is_majority_required()
             && !self.lease_acks.is_majority(&on_ring);
         if on_ring.is_empty() || is_needed_for_majority {
-            // The others couldn't take over without this node anyway, so a short lease gains nothing. And a node that returns may run
-            // corosync, which acknowledges no renewals.
+            // The others couldn't take over without this node anyway, so a short lease gains
+            // nothing. And a node that returns may run corosync, which acknowledges no renewals.
             return rounded_up(lengths.limit);
         }
-        // The shortest lease is only used without services, because a service would be restarted whenever its address disappears for a
-        // moment.
+        // The shortest lease is only used without services, because a service would be restarted
+        // whenever its address disappears for a moment.
         let can_get_acks = self.lease_acks.is_majority(&others(self.cx.members()))
             && !self.shared.has_services(self.own);
         rounded_up(lengths.needed_length(*conditions, can_get_acks))
     }
 
-    /// Notes which resources a new plan starts here with a lease and without a lease. All of them are then announced at once, before their
-    /// starts are due.
+    /// Notes which resources a new plan starts here with a lease and without a lease. All of them
+    /// are then announced at once, before their starts are due.
     pub(crate) fn expect_leases(&mut self, graph: &Graph) {
         self.forget_dropped_starts();
         self.lease_policy.expects_lease = false;
@@ -297,8 +309,8 @@ impl LeasePolicyHandler<'_> {
         }
     }
 
-    /// Checks whether all members have received this node's announcement by now, and adapts the policy. Call this with each new visit of
-    /// the token.
+    /// Checks whether all members have received this node's announcement by now, and adapts the
+    /// policy. Call this with each new visit of the token.
     pub(crate) fn on_evidence(&mut self, visits: Visits) {
         if !self.may_announce() {
             return;
@@ -329,14 +341,15 @@ impl LeasePolicyHandler<'_> {
             )
             && self.out.outbox.front().is_none()
         {
-            // An idle ring holds its token, which would delay the proof that all members have the announcement. Any message makes the token
-            // move.
+            // An idle ring holds its token, which would delay the proof that all members have the
+            // announcement. Any message makes the token move.
             self.out
                 .send(&Message::Lease(self.lease_policy.announced.clone()));
         }
     }
 
-    /// Returns true if an announcement made now reaches at least one member of every ring that may be quorate later.
+    /// Returns true if an announcement made now reaches at least one member of every ring that may
+    /// be quorate later.
     fn may_announce(&self) -> bool {
         self.cx.is_quorate() || self.cx.is_settled() && self.shared.config.frequent().ignores_quorum
     }
@@ -356,7 +369,8 @@ impl LeasePolicyHandler<'_> {
         };
         self.lease_policy.current_length = needed.min(allowed);
         let kernel_complies = self.leases.end_within(needed);
-        // A shorter length is only announced once no lease in the kernel is longer, including the leases of an earlier process.
+        // A shorter length is only announced once no lease in the kernel is longer, including the
+        // leases of an earlier process.
         let length = match stated.length {
             Some(announced_length) if needed >= announced_length || kernel_complies => Some(needed),
             None if kernel_complies && self.has_no_leftovers() => Some(needed),
@@ -391,20 +405,22 @@ impl LeasePolicyHandler<'_> {
             .send(&Message::Lease(self.lease_policy.announced.clone()));
     }
 
-    /// Returns true if the members have to hear now of a change in what this node may hold without a lease.
+    /// Returns true if the members have to hear now of a change in what this node may hold without
+    /// a lease.
     fn must_announce_unleased(&self) -> bool {
         let OwnLeasePolicy {
             unleased,
             announced: stated,
             ..
         } = &*self.lease_policy;
-        // Each announcement lists all unleased resources. So stops are announced together when the transition ends, unless a start could be
-        // waiting for one of them.
+        // Each announcement lists all unleased resources. So stops are announced together when the
+        // transition ends, unless a start could be waiting for one of them.
         let is_urgent = |id: &String| !self.in_transition || self.shared.needs_lease(id);
         !unleased.is_subset(&stated.unleased) || stated.unleased.difference(unleased).any(is_urgent)
     }
 
-    /// Tracks the shortest lease of any member. A shorter length counts at once, and a longer length once the members can be using it.
+    /// Tracks the shortest lease of any member. A shorter length counts at once, and a longer
+    /// length once the members can be using it.
     pub(crate) fn note_shortest_lease(&mut self, visits: Visits) {
         if !self.cx.is_settled() {
             return;
@@ -444,7 +460,8 @@ impl LeasePolicyHandler<'_> {
     }
 }
 
-/// Takes over what the members have said about leases in their `Hello` messages. All members run this as they settle.
+/// Takes over what the members have said about leases in their `Hello` messages. All members run
+/// this as they settle.
 pub(crate) fn adopt_lease_policies(
     cx: &Context,
     shared: &mut SharedState,
@@ -458,7 +475,8 @@ pub(crate) fn adopt_lease_policies(
         .chain(hellos.values().flat_map(|it| it.listed.keys()))
         .all(has_announced)
     {
-        // Every node is present and has announced a length, so no node can still hold a lease with an earlier, longer length.
+        // Every node is present and has announced a length, so no node can still hold a lease with
+        // an earlier, longer length.
         shared.longest_announced_lease = Duration::ZERO;
     }
     for (node, hello) in hellos {

@@ -1,9 +1,10 @@
 //! Issues this node's [`RevocationNonce`], and remembers the nonces of the other nodes.
 //!
-//! A lost node's kernel can be asked to release its leases early. The kernel can only compare such a request with a fixed value, and answer
-//! with a fixed proof, and both travel unencrypted. So each holder has a nonce of its own, which it sends to the members over the ring, and
-//! which it replaces before it can hold anything again. `docs/internals/leases.md` explains why a recorded request or proof is then of no
-//! use.
+//! A lost node's kernel can be asked to release its leases early. The kernel can only compare such
+//! a request with a fixed value, and answer with a fixed proof, and both travel unencrypted. So
+//! each holder has a nonce of its own, which it sends to the members over the ring, and which it
+//! replaces before it can hold anything again. `docs/internals/leases.md` explains why a recorded
+//! request or proof is then of no use.
 
 use alloc::collections::BTreeMap;
 
@@ -22,13 +23,15 @@ use crate::{Instant, NodeId};
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct RevocationNonces {
-    /// The secret of this process, from which its nonces are derived; 0 if its leases can't be revoked.
+    /// The secret of this process, from which its nonces are derived; 0 if its leases can't be
+    /// revoked.
     secret: [u64; 2],
     /// The serial number of this node's last nonce.
     serial: u64,
     /// When this node's nonce is to be replaced; `None` while it has none.
     due: Option<Instant>,
-    /// The nonce of each node, for as long as that node can't have replaced it without this node knowing.
+    /// The nonce of each node, for as long as that node can't have replaced it without this node
+    /// knowing.
     known: BTreeMap<NodeId, RevocationNonce>,
 }
 
@@ -53,14 +56,15 @@ impl RevocationNonces {
         };
     }
 
-    /// Forgets all nonces, because a node has joined the ring. That node may have shared a quorate ring with an absent node, whose nonce
-    /// may have been used there.
+    /// Forgets all nonces, because a node has joined the ring. That node may have shared a quorate
+    /// ring with an absent node, whose nonce may have been used there.
     pub(crate) fn on_joined(&mut self, now: Instant) {
         self.known.clear();
         self.due = self.due.map(|_| now);
     }
 
-    /// Forgets the nonces of the members of a new membership, including this node's. Each may have been used while its node was away.
+    /// Forgets the nonces of the members of a new membership, including this node's. Each may have
+    /// been used while its node was away.
     pub(crate) fn on_members(&mut self, out: &mut Effects, members: &[NodeId]) {
         self.known.retain(|node, _| !members.contains(node));
         if self.due.take().is_some() {
@@ -73,7 +77,8 @@ impl RevocationNonces {
         self.due
     }
 
-    /// Gives this node a fresh nonce when one is due. A node only has a nonce while it holds leases.
+    /// Gives this node a fresh nonce when one is due. A node only has a nonce while it holds
+    /// leases.
     pub(crate) fn replace(
         &mut self,
         cx: &Context,
@@ -82,7 +87,8 @@ impl RevocationNonces {
         out: &mut Effects,
     ) {
         let is_due = match self.due {
-            // A host that no longer holds anything withdraws its nonce, so that its firewall rules are as they were before.
+            // A host that no longer holds anything withdraws its nonce, so that its firewall rules
+            // are as they were before.
             Some(due) => due <= cx.now || !leases.is_holding() && local.is_idle(),
             None => self.is_needed(cx, leases),
         };
@@ -94,8 +100,9 @@ impl RevocationNonces {
         let nonce = self
             .is_needed(cx, leases)
             .then_some(RevocationNonce { secret, serial });
-        // Anyone who saves the firewall's rules sees the nonce, so it is replaced from time to time. That isn't done often, because each
-        // change of the rules makes other programs on the host read them again.
+        // Anyone who saves the firewall's rules sees the nonce, so it is replaced from time to
+        // time. That isn't done often, because each change of the rules makes other programs on the
+        // host read them again.
         self.due = nonce.map(|_| cx.now + QUIET_INTERVAL);
         out.push(Output::RevocationNonce(nonce));
         out.send(&Message::RevocationNonce(nonce));

@@ -1,8 +1,9 @@
-//! Finds leased resources that a returning member still claims, although another member has taken them over.
+//! Finds leased resources that a returning member still claims, although another member has taken
+//! them over.
 //!
-//! The clock of a suspended machine stands still, so the machine returns with a lease that the others have already waited out. The
-//! scheduler would find the resource on two nodes, and stop it on both. Instead, only the member that was away stops it, and is then probed
-//! again.
+//! The clock of a suspended machine stands still, so the machine returns with a lease that the
+//! others have already waited out. The scheduler would find the resource on two nodes, and stop it
+//! on both. Instead, only the member that was away stops it, and is then probed again.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -15,7 +16,8 @@ use crate::resource::Operation;
 use crate::shared::SharedState;
 use crate::sync::message::Hello;
 
-/// Returns the leased resources that the sender of `hello` claims, although another member has started them on a later quorate ring.
+/// Returns the leased resources that the sender of `hello` claims, although another member has
+/// started them on a later quorate ring.
 pub(crate) fn superseded(
     shared: &SharedState,
     hello: &Hello,

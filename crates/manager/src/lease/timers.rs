@@ -1,7 +1,8 @@
 //! Computes the default lengths of leases from the ring's timers.
 //!
-//! A lease must outlast every pause after which its holder is still a member. Otherwise a healthy node would lose its address. Apart from
-//! that, it should be short, because a failover waits for it.
+//! A lease must outlast every pause after which its holder is still a member. Otherwise a healthy
+//! node would lose its address. Apart from that, it should be short, because a failover waits for
+//! it.
 
 use core::time::Duration;
 
@@ -15,22 +16,25 @@ use ringwright_totem::tuning::{
 /// A lease is renewed this many times within its length, so that a few late renewals don't end it.
 pub(super) const RENEWALS: u32 = 16;
 
-/// The shortest lease that can be configured if a member's kernel counts address lifetimes in whole seconds. With this length, a single
-/// late renewal doesn't lose the resource. If all members end leases precisely, their default lease may be shorter.
+/// The shortest lease that can be configured if a member's kernel counts address lifetimes in whole
+/// seconds. With this length, a single late renewal doesn't lose the resource. If all members end
+/// leases precisely, their default lease may be shorter.
 pub const LEASE_MIN: Duration = Duration::from_secs(3);
 
 /// The default lengths of a lease, for each kind of ring.
 #[derive(Clone, Copy, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LeaseDurations {
-    /// The length in a fast ring whose members acknowledge each other's renewals. It only covers the time without a ring: a suspected
-    /// node's time to answer, and three lost JOIN messages. It is `None` if a dead host isn't detected early, or if this length wouldn't be
-    /// shorter than `fast`.
+    /// The length in a fast ring whose members acknowledge each other's renewals. It only covers
+    /// the time without a ring: a suspected node's time to answer, and three lost JOIN messages. It
+    /// is `None` if a dead host isn't detected early, or if this length wouldn't be shorter than
+    /// `fast`.
     with_acks: Option<Duration>,
-    /// The length in any other fast ring. A holder keeps its resources while the ring drops another node, even if three JOIN messages are
-    /// lost.
+    /// The length in any other fast ring. A holder keeps its resources while the ring drops another
+    /// node, even if three JOIN messages are lost.
     pub(crate) fast: Duration,
-    /// The length in a patient ring. A holder keeps its resources for as long as it would stay a member.
+    /// The length in a patient ring. A holder keeps its resources for as long as it would stay a
+    /// member.
     patient: Duration,
     /// The length in a ring with a corosync member, which holds an idle token for longer.
     with_corosync: Duration,
@@ -41,10 +45,11 @@ pub(crate) struct LeaseDurations {
 }
 
 impl LeaseDurations {
-    /// Computes the lengths. They allow for evidence being dated one token visit back, and for the time until it is used for a renewal.
+    /// Computes the lengths. They allow for evidence being dated one token visit back, and for the
+    /// time until it is used for a renewal.
     ///
-    /// `exact` is false if the kernel may remove an address up to two seconds early, because it counts lifetimes in whole seconds and its
-    /// timer may be a second late.
+    /// `exact` is false if the kernel may remove an address up to two seconds early, because it
+    /// counts lifetimes in whole seconds and its timer may be a second late.
     pub(crate) fn new(timing: &Timing, quorum: &Exclusivity, exact: bool) -> Self {
         // A new ring only has quorum once the device has voted, and the device's server first waits
         // for the lost node. That wait runs beside the ring's own timeouts.
@@ -64,7 +69,8 @@ impl LeaseDurations {
         let kept = (timing.token() + timing.consensus()).max(vote_delay) + forming;
         let patient = |rest| kept + kept / (RENEWALS - 1) + rest;
         let limit = for_kernel(patient(timing.hold()) + LEASE_EXTENSION_MAX);
-        // On an idle ring, the evidence is up to two token hold times old. It must not be older than half of a lease.
+        // On an idle ring, the evidence is up to two token hold times old. It must not be older
+        // than half of a lease.
         let kept = detection.suspect_timeout + forming;
         let brief = (kept + kept / (ACK_REQUESTS_MAX - 1)).max(timing.hold_time() * 9 / 2);
         let is_early = !detection.unreachable.is_zero() && !detection.suspect_timeout.is_zero();
@@ -78,14 +84,14 @@ impl LeaseDurations {
         }
     }
 
-    /// Returns the length for a ring in these conditions. On a slow network it grows in large steps, so that a new length rarely has to be
-    /// announced.
+    /// Returns the length for a ring in these conditions. On a slow network it grows in large
+    /// steps, so that a new length rarely has to be announced.
     pub(crate) fn needed_length(&self, conditions: Conditions, can_get_acks: bool) -> Duration {
         let brief = self
             .with_acks
             .filter(|_| can_get_acks && !conditions.is_patient);
-        // With acknowledgements, a lease has to outlast the age of its evidence and one request. Without them, it has to outlast a change
-        // of the ring.
+        // With acknowledgements, a lease has to outlast the age of its evidence and one request.
+        // Without them, it has to outlast a change of the ring.
         let (length, delays) = match brief {
             Some(brief) => (brief, MARGIN),
             None if conditions.has_corosync => (self.with_corosync, CHANGE_ROTATIONS),

@@ -1,7 +1,9 @@
-//! Addresses that are held without a lease, because an option says so or because they are in maintenance.
+//! Addresses that are held without a lease, because an option says so or because they are in
+//! maintenance.
 //!
-//! When such an option changes, the holder starts the running address again in place, with or without a lease. Other members don't rely on
-//! the option, because a lost node may never have applied it. They rely on the lease policy that each node has announced.
+//! When such an option changes, the holder starts the running address again in place, with or
+//! without a lease. Other members don't rely on the option, because a lost node may never have
+//! applied it. They rely on the lease policy that each node has announced.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -19,7 +21,8 @@ use crate::sync::message::Hello;
 use crate::{History, NodeId};
 
 impl SharedState {
-    /// Returns why no member may start a leased resource, if an absent node may still hold it without a lease.
+    /// Returns why no member may start a leased resource, if an absent node may still hold it
+    /// without a lease.
     pub(crate) fn why_kept_elsewhere(&self, resource: &str) -> Option<String> {
         if !is_configured_with_lease(&self.config, resource) {
             return None;
@@ -44,7 +47,8 @@ impl SharedState {
         ))
     }
 
-    /// Warns of deleted resources that an earlier process of a member has left running. The member no longer knows how to stop them.
+    /// Warns of deleted resources that an earlier process of a member has left running. The member
+    /// no longer knows how to stop them.
     pub(crate) fn abandoned_warnings(&self) -> impl Iterator<Item = String> {
         let members = self
             .nodes
@@ -63,8 +67,9 @@ impl SharedState {
         })
     }
 
-    /// Returns true if the configuration wants a resource to be held on a lease now. In maintenance it doesn't, because an address then has
-    /// to stay where it is even if the daemons or the network are stopped.
+    /// Returns true if the configuration wants a resource to be held on a lease now. In maintenance
+    /// it doesn't, because an address then has to stay where it is even if the daemons or the
+    /// network are stopped.
     pub(crate) fn needs_lease(&self, resource: &str) -> bool {
         let config = &self.config;
         is_configured_with_lease(config, resource) && !is_unmanaged(config, resource)
@@ -72,7 +77,8 @@ impl SharedState {
 }
 
 impl OwnLeasePolicy {
-    /// Returns the resources that the member `node` may hold without a lease. This is called as the members settle.
+    /// Returns the resources that the member `node` may hold without a lease. This is called as the
+    /// members settle.
     pub(crate) fn unleased_of(
         &mut self,
         cx: &Context,
@@ -81,8 +87,8 @@ impl OwnLeasePolicy {
         node: NodeId,
         hello: &Hello,
     ) -> BTreeSet<String> {
-        // A new process doesn't know what its predecessor has left. So the old list still counts, except for what the new process has found
-        // stopped.
+        // A new process doesn't know what its predecessor has left. So the old list still counts,
+        // except for what the new process has found stopped.
         let before = shared
             .nodes
             .get(&node)
@@ -110,9 +116,11 @@ impl LeasePolicyHandler<'_> {
         });
     }
 
-    /// Returns the running resources that have a lease and shouldn't, or the other way round. They have to be started again in place.
+    /// Returns the running resources that have a lease and shouldn't, or the other way round. They
+    /// have to be started again in place.
     pub(crate) fn review_lease_options(&mut self) -> Vec<String> {
-        // During a transition, starts are noted here before they are queued, so they must not be forgotten yet.
+        // During a transition, starts are noted here before they are queued, so they must not be
+        // forgotten yet.
         if !self.in_transition {
             self.forget_dropped_starts();
         }
@@ -142,8 +150,8 @@ impl LeasePolicyHandler<'_> {
         to_keep.chain(to_lease.cloned()).filter(runs).collect()
     }
 
-    /// Notes the running services that a new configuration puts on a lease. They weren't noted at their start, because only addresses are
-    /// noted when they start without a lease.
+    /// Notes the running services that a new configuration puts on a lease. They weren't noted at
+    /// their start, because only addresses are noted when they start without a lease.
     pub(crate) fn note_new_leases(&mut self) {
         let leased = &self.shared.config.resource_kinds().leased;
         let runs_without_lease = |(id, history): &(&String, &History)| {

@@ -1,5 +1,5 @@
-//! Implements the options `start-delay` and `interval-origin`, which postpone the first run of an operation. The job queue holds such an
-//! action back until it is due.
+//! Implements the options `start-delay` and `interval-origin`, which postpone the first run of an
+//! operation. The job queue holds such an action back until it is due.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -9,7 +9,8 @@ use super::ANSWER_GRACE;
 use crate::Instant;
 use crate::resource::{Action, Operation};
 
-/// Returns how long an action waits before it runs for the first time. `unix` is the time in seconds since 1970.
+/// Returns how long an action waits before it runs for the first time. `unix` is the time in
+/// seconds since 1970.
 pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
     let number = |name| action.meta.get(name)?.parse::<i64>().ok();
     let until_next = || {
@@ -21,13 +22,15 @@ pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
     Duration::from_millis(millis.and_then(|it| it.try_into().ok()).unwrap_or(0))
 }
 
-/// When each delayed action is due, by resource and operation. These times survive a new plan, which would otherwise start the delay again.
+/// When each delayed action is due, by resource and operation. These times survive a new plan,
+/// which would otherwise start the delay again.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Delays(BTreeMap<(String, Operation), Instant>);
 
 impl Delays {
-    /// Notes that an action with this delay was planned. An earlier due time for the same action is kept.
+    /// Notes that an action with this delay was planned. An earlier due time for the same action is
+    /// kept.
     pub(super) fn begin(&mut self, now: Instant, action: &Action, delay: Duration) {
         self.0.retain(|_, due| now < *due + ANSWER_GRACE);
         let key = (action.resource.clone(), action.operation);

@@ -1,7 +1,8 @@
 //! The job queue for this node's resources, which corresponds to Pacemaker's executor daemon.
 //!
-//! It runs one action at a time on each resource, repeats recurring operations such as monitors, and ends actions that the executor doesn't
-//! answer. `plan::gate` decides when a queued start may begin, and `plan::resources` handles the results.
+//! It runs one action at a time on each resource, repeats recurring operations such as monitors,
+//! and ends actions that the executor doesn't answer. `plan::gate` decides when a queued start may
+//! begin, and `plan::resources` handles the results.
 
 pub(crate) mod delay;
 pub(crate) mod instances;
@@ -26,21 +27,23 @@ use crate::sync::outbox::Effects;
 
 /// How long to wait for the executor's answer after an action's timeout.
 pub(crate) const ANSWER_GRACE: Duration = Duration::from_secs(5);
-/// An agent counts against the limit on concurrent monitors for this long after its start, which is when it uses the most processor time.
+/// An agent counts against the limit on concurrent monitors for this long after its start, which is
+/// when it uses the most processor time.
 const AGENT_STARTUP: Duration = Duration::from_secs(1);
-/// No further recurring operation starts while this many actions are running, however long they take.
+/// No further recurring operation starts while this many actions are running, however long they
+/// take.
 const RUNNING_MAX: usize = 64;
 
-/// If a deadline is found to have passed this long ago, this process must have been paused. The executor's answer may then still be queued,
-/// so the wait starts again.
+/// If a deadline is found to have passed this long ago, this process must have been paused. The
+/// executor's answer may then still be queued, so the wait starts again.
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// An action that is queued or running on this node.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Job {
-    /// The transition number and step number that the job belongs to. It is `None` for a repetition of a recurring operation, and for other
-    /// unplanned actions.
+    /// The transition number and step number that the job belongs to. It is `None` for a repetition
+    /// of a recurring operation, and for other unplanned actions.
     pub(crate) step: Option<(u32, u32)>,
     /// The request for the executor.
     pub(crate) action: Action,
@@ -48,7 +51,8 @@ pub(crate) struct Job {
     pub(crate) expected: u8,
     /// Digests of the resource's parameters, which are stored with the result.
     pub(crate) digests: BTreeMap<String, String>,
-    /// True if the resource is of a kind that is held on a lease, unless leases are off or it is in maintenance.
+    /// True if the resource is of a kind that is held on a lease, unless leases are off or it is in
+    /// maintenance.
     pub(crate) leased: bool,
 }
 
@@ -63,8 +67,8 @@ impl Job {
         }
     }
 
-    /// Creates the history record for this action, without its outcome. `call` is the call id, and `changed` the time in seconds since
-    /// 1970.
+    /// Creates the history record for this action, without its outcome. `call` is the call id, and
+    /// `changed` the time in seconds since 1970.
     pub(crate) fn record(&self, call: u32, changed: u64) -> Record {
         Record {
             call,
@@ -115,13 +119,15 @@ struct RecurringOp {
     job: Job,
     /// The transition number and step number that started the operation.
     transition: (u32, u32),
-    /// When the next repetition is due. While a repetition is queued or running, this is the largest possible time.
+    /// When the next repetition is due. While a repetition is queued or running, this is the
+    /// largest possible time.
     due: Instant,
     /// The last result that was reported.
     last_reported: Option<MonitorResult>,
 }
 
-/// The result of a recurring operation. It is only reported to the members if it differs from the previous result.
+/// The result of a recurring operation. It is only reported to the members if it differs from the
+/// previous result.
 #[derive(Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct MonitorResult {
@@ -129,7 +135,8 @@ struct MonitorResult {
     status: u8,
     /// The agent's exit code.
     code: u8,
-    /// The reason that the agent gave with a success. Reasons for failures aren't compared, because they may contain changing figures.
+    /// The reason that the agent gave with a success. Reasons for failures aren't compared, because
+    /// they may contain changing figures.
     warning: String,
 }
 
@@ -142,7 +149,8 @@ pub(crate) struct EndedJob {
     pub(crate) job: Job,
     /// The executor's answer.
     pub(crate) outcome: Outcome,
-    /// True if there is nothing to report, because a recurring operation had the same result as last time.
+    /// True if there is nothing to report, because a recurring operation had the same result as
+    /// last time.
     pub(crate) is_unchanged: bool,
 }
 
@@ -163,7 +171,8 @@ pub(crate) enum Gate {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct JobQueue {
-    /// How many agents may be in their first second (`AGENT_STARTUP`) when a recurring operation starts; 0 for no limit.
+    /// How many agents may be in their first second (`AGENT_STARTUP`) when a recurring operation
+    /// starts; 0 for no limit.
     jobs: usize,
     /// The last attempt id that was given out.
     attempts: u64,
@@ -175,7 +184,8 @@ pub(crate) struct JobQueue {
     running: BTreeMap<AttemptId, RunningJob>,
     /// The recurring operations.
     recurring: BTreeMap<OperationKey, RecurringOp>,
-    /// The last job that was queued for each resource. Unplanned stops and starts take their agent and parameters from it.
+    /// The last job that was queued for each resource. Unplanned stops and starts take their agent
+    /// and parameters from it.
     last_jobs: BTreeMap<String, Job>,
     /// The agent and parameters that each running resource was started with.
     instances: StartedParameters,
@@ -194,7 +204,8 @@ pub(crate) enum ExecutorRequest {
     Act(Action),
     /// Abandon the running action with this id.
     Cancel(AttemptId),
-    /// Report to the members that the step with this transition number and step number won't be carried out.
+    /// Report to the members that the step with this transition number and step number won't be
+    /// carried out.
     Drop((u32, u32)),
 }
 
@@ -228,7 +239,8 @@ impl JobQueue {
         self.jobs
     }
 
-    /// Counts a failure of a resource. Returns the number of consecutive failures, and the pause before a restart.
+    /// Counts a failure of a resource. Returns the number of consecutive failures, and the pause
+    /// before a restart.
     pub(crate) fn count_failure(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
         self.streaks.count_failure(now, resource)
     }
@@ -238,8 +250,8 @@ impl JobQueue {
         self.streaks = FailureStreaks::default();
     }
 
-    /// Returns until when a job has to wait, if it has to: for its `start-delay`, or, for a start, for the pause after consecutive
-    /// failures.
+    /// Returns until when a job has to wait, if it has to: for its `start-delay`, or, for a start,
+    /// for the pause after consecutive failures.
     fn pauses_until(&self, now: Instant, job: &Job) -> Option<Instant> {
         let pause = self.streaks.pauses_until(&job.action.resource);
         let pause = pause.filter(|_| job.action.operation == Operation::Start);
@@ -250,8 +262,9 @@ impl JobQueue {
 
     /// Applies a start delay to a job that is about to be queued.
     ///
-    /// A delayed recurring operation counts as started at once, so that it doesn't hold up the transition. In that case this returns its
-    /// end, with the expected result, and the job must not be queued.
+    /// A delayed recurring operation counts as started at once, so that it doesn't hold up the
+    /// transition. In that case this returns its end, with the expected result, and the job must
+    /// not be queued.
     pub(crate) fn delay(&mut self, now: Instant, job: &Job, delay: Duration) -> Option<EndedJob> {
         if job.action.interval.is_zero() {
             self.delays.begin(now, &job.action, delay);
@@ -300,7 +313,8 @@ impl JobQueue {
         );
         let mut ended = Vec::new();
         if ends {
-            // An unplanned start may be waiting for a condition that never comes, and this job would wait behind it.
+            // An unplanned start may be waiting for a condition that never comes, and this job
+            // would wait behind it.
             self.drop_unplanned(&job.action.resource);
             ended = self.cancel_recurring(&job.action.resource, |_| true);
         } else if !job.action.interval.is_zero() {
@@ -314,7 +328,8 @@ impl JobQueue {
         ended
     }
 
-    /// Cancels the recurring operations of a resource for whose name, such as `monitor_30000`, `which` returns true.
+    /// Cancels the recurring operations of a resource for whose name, such as `monitor_30000`,
+    /// `which` returns true.
     pub(crate) fn cancel_recurring(
         &mut self,
         resource: &str,
@@ -324,8 +339,9 @@ impl JobQueue {
         let is_run = |job: &Job| !job.action.interval.is_zero() && is_meant(&job.key());
         self.recurring.retain(|key, _| !is_meant(key));
         self.due.retain(|job| !is_run(job));
-        // An operation enters `recurring` only when its first run ends. A new ring plans without waiting for the first run, which would
-        // then bring the operation back after the resource's stop.
+        // An operation enters `recurring` only when its first run ends. A new ring plans without
+        // waiting for the first run, which would then bring the operation back after the resource's
+        // stop.
         let mut ended = Vec::new();
         for (attempt, running) in self.running.iter().filter(|(_, it)| is_run(&it.job)) {
             ended.extend(running.job.step.map(ExecutorRequest::Drop));
@@ -366,8 +382,8 @@ impl JobQueue {
         begun
     }
 
-    /// Starts the jobs that can run now: the first waiting job of each resource if `gate` allows it, and due recurring operations up to the
-    /// limit.
+    /// Starts the jobs that can run now: the first waiting job of each resource if `gate` allows
+    /// it, and due recurring operations up to the limit.
     pub(crate) fn begin(
         &mut self,
         now: Instant,
@@ -449,7 +465,8 @@ impl JobQueue {
         })
     }
 
-    /// Schedules the next repetition of a recurring operation. Returns true if this repetition had the same result as the last.
+    /// Schedules the next repetition of a recurring operation. Returns true if this repetition had
+    /// the same result as the last.
     fn schedule_repetition(&mut self, now: Instant, job: &Job, outcome: &Outcome) -> bool {
         let is_ok = outcome.code == ExitCode::Ok;
         let found = MonitorResult {
@@ -477,8 +494,9 @@ impl JobQueue {
         quiet
     }
 
-    /// Returns the action to run. A stop gets the agent and parameters that the resource was started with. If the resource is no longer
-    /// configured, the action gets the parameters of the last job.
+    /// Returns the action to run. A stop gets the agent and parameters that the resource was
+    /// started with. If the resource is no longer configured, the action gets the parameters of the
+    /// last job.
     pub(crate) fn with_started_agent(&self, action: &Action) -> Action {
         let mut action = action.clone();
         if action.parameters.is_empty()
@@ -491,7 +509,8 @@ impl JobQueue {
         action
     }
 
-    /// Creates an unplanned job for `operation` from the last job on the resource; `None` if there was none.
+    /// Creates an unplanned job for `operation` from the last job on the resource; `None` if there
+    /// was none.
     pub(crate) fn last_action_as(&self, resource: &str, operation: Operation) -> Option<Job> {
         let last = self.last_jobs.get(resource)?;
         let mut action = Action {
@@ -542,7 +561,8 @@ impl JobQueue {
         let mut ended = Vec::new();
         for attempt in late {
             let reason = "the executor did not answer";
-            // This isn't reported as a timeout, which could get the node fenced: the agent may never have run.
+            // This isn't reported as a timeout, which could get the node fenced: the agent may
+            // never have run.
             let outcome = Outcome::failed(Execution::Error, ExitCode::Error, reason);
             ended.extend(self.on_action_done(now, attempt, outcome));
         }

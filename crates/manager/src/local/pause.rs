@@ -1,4 +1,5 @@
-//! Exponential backoff for resources that keep failing. The job queue delays each restart of such a resource.
+//! Exponential backoff for resources that keep failing. The job queue delays each restart of such a
+//! resource.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -6,16 +7,17 @@ use core::time::Duration;
 
 use crate::Instant;
 
-/// A failure counts as consecutive if it happens within this time after the previous failure and its pause.
+/// A failure counts as consecutive if it happens within this time after the previous failure and
+/// its pause.
 const CONSECUTIVE_WINDOW: Duration = Duration::from_secs(10);
-/// The pause before the restart after a second consecutive failure. It doubles with each further failure. There is no pause after the first
-/// failure.
+/// The pause before the restart after a second consecutive failure. It doubles with each further
+/// failure. There is no pause after the first failure.
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 /// The longest pause before a restart.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_mins(1);
 
-/// Returns the pause after this many consecutive failures. It is `first` after one failure, doubles with each further failure, and is at
-/// most `most`.
+/// Returns the pause after this many consecutive failures. It is `first` after one failure, doubles
+/// with each further failure, and is at most `most`.
 pub(crate) fn backoff(first: Duration, most: Duration, failures: u32) -> Duration {
     let doublings = failures.saturating_sub(1).min(16);
     (first * (1 << doublings)).min(most)
@@ -47,7 +49,8 @@ impl FailureStreak {
 }
 
 impl FailureStreaks {
-    /// Counts a failure. Returns the number of consecutive failures, and the pause before a restart.
+    /// Counts a failure. Returns the number of consecutive failures, and the pause before a
+    /// restart.
     pub(crate) fn count_failure(&mut self, now: Instant, resource: &str) -> (u32, Duration) {
         let streak = self.0.entry(resource.into()).or_insert(FailureStreak {
             count: 0,

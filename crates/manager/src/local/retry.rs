@@ -1,9 +1,10 @@
 //! Retries for leased resources that couldn't be started on this node.
 //!
-//! A start that was delayed until its lease had expired (a *late* start) doesn't count as a failure, and is planned again at once. A real
-//! failure bans the resource from this node, like Pacemaker's fail count, but not for ever: if the resource runs nowhere, its failures are
-//! cleared after a pause. So is the failure of any resource's stop that the executor couldn't carry
-//! out, for example because a call blocked.
+//! A start that was delayed until its lease had expired (a *late* start) doesn't count as a
+//! failure, and is planned again at once. A real failure bans the resource from this node, like
+//! Pacemaker's fail count, but not for ever: if the resource runs nowhere, its failures are cleared
+//! after a pause. So is the failure of any resource's stop that the executor couldn't carry out,
+//! for example because a call blocked.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -24,7 +25,8 @@ use crate::{Change, Instant};
 /// The pause after the first failure, and the longest pause. Each consecutive failure doubles it.
 const PAUSE: (Duration, Duration) = (Duration::from_secs(2), Duration::from_mins(2));
 
-/// How many late starts in a row are excused. The next one counts as a failure on this node, so that another node gets its turn.
+/// How many late starts in a row are excused. The next one counts as a failure on this node, so
+/// that another node gets its turn.
 const LATE_MAX: u32 = 5;
 
 /// Id of a change that no caller waits for.
@@ -60,7 +62,8 @@ impl Retries {
         self.0.entry(resource.to_string()).or_default()
     }
 
-    /// Counts a late start. Returns true if it is excused, and false if it has to count as a failure.
+    /// Counts a late start. Returns true if it is excused, and false if it has to count as a
+    /// failure.
     pub(crate) fn on_late_start(&mut self, now: Instant, resource: &str) -> bool {
         let retry = self.state_mut(resource);
         retry.late_starts += 1;
@@ -68,7 +71,8 @@ impl Retries {
         retry.late_starts <= LATE_MAX
     }
 
-    /// Returns when the last late start ended, if no start has been in time since. The next start needs newer evidence of quorum.
+    /// Returns when the last late start ended, if no start has been in time since. The next start
+    /// needs newer evidence of quorum.
     pub(crate) fn last_late_start(&self, resource: &str) -> Option<Instant> {
         self.0.get(resource)?.last_late_start
     }
@@ -81,7 +85,8 @@ impl Retries {
         retry.clear_at = Some(now + retry.pause());
     }
 
-    /// Notes that the resource was started, here or elsewhere. Its fail count on this node stays until the resource runs nowhere again.
+    /// Notes that the resource was started, here or elsewhere. Its fail count on this node stays
+    /// until the resource runs nowhere again.
     pub(crate) fn on_started(&mut self, resource: &str) {
         if let Some(retry) = self.0.get_mut(resource) {
             *retry = RetryState {
@@ -98,14 +103,15 @@ impl Retries {
         due.map(|(resource, _)| resource.clone()).collect()
     }
 
-    /// Returns the next time at which failures may be forgotten. Those that are already due wait for another event.
+    /// Returns the next time at which failures may be forgotten. Those that are already due wait
+    /// for another event.
     pub(crate) fn poll_timeout(&self, now: Instant) -> Option<Instant> {
         let times = self.0.values().filter_map(|retry| retry.clear_at);
         times.filter(|at| *at > now).min()
     }
 
-    /// Sends a cleanup for each failed resource that runs nowhere or couldn't be stopped, once its pause is over, because the cause may
-    /// have been fixed.
+    /// Sends a cleanup for each failed resource that runs nowhere or couldn't be stopped, once its
+    /// pause is over, because the cause may have been fixed.
     pub(crate) fn try_again(
         &mut self,
         cx: &Context,
@@ -115,8 +121,8 @@ impl Retries {
         is_at_work_on: impl Fn(&str) -> bool,
     ) {
         for resource in self.due(cx.now) {
-            // A stop that the executor couldn't carry out gets no node fenced, so it would block the resource for ever. After the cleanup,
-            // a probe shows what is left to stop.
+            // A stop that the executor couldn't carry out gets no node fenced, so it would block
+            // the resource for ever. After the cleanup, a probe shows what is left to stop.
             let is_blocked = own
                 .resources
                 .get(&resource)
@@ -129,7 +135,8 @@ impl Retries {
                 && (is_blocked
                     || !shared.is_held(&resource) && intent::is_enabled(&shared.config, &resource))
             {
-                // If the message is lost in a membership change, it is sent again after another pause.
+                // If the message is lost in a membership change, it is sent again after another
+                // pause.
                 let retry = self.state_mut(&resource);
                 retry.clear_at = Some(cx.now + retry.pause());
                 let node = Some(own.name.clone());

@@ -1,6 +1,7 @@
 //! Handles the changes that operators request.
 //!
-//! The requesting node checks a change and sends it over the ring. All members then apply it at the same point of the message order.
+//! The requesting node checks a change and sends it over the ring. All members then apply it at the
+//! same point of the message order.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -29,7 +30,8 @@ use crate::{Change, ChangeError, NodeId};
 /// The maximum number of changes on one node that may be waiting for an answer.
 const CHANGES_MAX: usize = 64;
 
-/// Sends the configuration changes that callers on this node ask for, and applies the changes that the ring delivers.
+/// Sends the configuration changes that callers on this node ask for, and applies the changes that
+/// the ring delivers.
 pub(crate) struct ChangeHandler<'a> {
     /// This node, the time and the membership.
     pub(crate) cx: &'a Context,
@@ -76,8 +78,8 @@ impl ChangeHandler<'_> {
             .insert(id, PendingChange { change, progress });
     }
 
-    /// Returns the reason to refuse a change without sending it. Problems that the current configuration already has don't prevent other
-    /// changes.
+    /// Returns the reason to refuse a change without sending it. Problems that the current
+    /// configuration already has don't prevent other changes.
     fn check(&self, change: &Change) -> Option<ChangeError> {
         let text = match change {
             Change::Replace { text, .. } => text,
@@ -117,7 +119,8 @@ impl ChangeHandler<'_> {
 
     /// Applies a delivered change to the shared state. Returns false if the change is refused.
     ///
-    /// The client is answered at once, except for a new configuration, which all members have to store first.
+    /// The client is answered at once, except for a new configuration, which all members have to
+    /// store first.
     pub(crate) fn apply(&mut self, from: NodeId, id: u64, change: &Change) -> bool {
         let result = match change {
             _ if self.cx.is_quorate() => self.shared.apply_change(change),
@@ -147,7 +150,8 @@ impl ChangeHandler<'_> {
     }
 }
 
-/// Returns the reasons why any cluster would refuse a configuration. `hosts` are the nodes' own addresses, each with its node's name.
+/// Returns the reasons why any cluster would refuse a configuration. `hosts` are the nodes' own
+/// addresses, each with its node's name.
 #[must_use]
 pub fn configuration_errors(config: &StoredCib, hosts: &BTreeMap<IpAddr, String>) -> Vec<String> {
     let mut reasons = document::refusals(config);
@@ -157,10 +161,11 @@ pub fn configuration_errors(config: &StoredCib, hosts: &BTreeMap<IpAddr, String>
 }
 
 impl Planning {
-    /// Returns true if the change is a cleanup of a resource that is being started, or is about to be.
+    /// Returns true if the change is a cleanup of a resource that is being started, or is about to
+    /// be.
     ///
-    /// Applied at once, such a cleanup would abandon the transition between the stop and the start of a restart, and the next plan could
-    /// start the resource on another node.
+    /// Applied at once, such a cleanup would abandon the transition between the stop and the start
+    /// of a restart, and the next plan could start the resource on another node.
     pub(crate) fn must_postpone(
         &self,
         cx: &Context,
@@ -195,7 +200,8 @@ impl Planning {
     }
 }
 
-/// Returns why a change requires a new plan. `before` is the configuration that it replaced, if any.
+/// Returns why a change requires a new plan. `before` is the configuration that it replaced, if
+/// any.
 pub(crate) fn abandon_reason_of(
     shared: &SharedState,
     change: &Change,

@@ -1,7 +1,7 @@
 //! Decides when this node's queued jobs may begin.
 //!
-//! This is where leases are enforced on the side of the new holder: the start of a leased resource waits until no other node can still hold
-//! it. The proof is in `docs/internals/leases.md`.
+//! This is where leases are enforced on the side of the new holder: the start of a leased resource
+//! waits until no other node can still hold it. The proof is in `docs/internals/leases.md`.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -31,11 +31,13 @@ use crate::{Instant, NodeId};
 /// What the jobs that can't begin are waiting for.
 #[derive(Default)]
 pub(crate) struct Blockers {
-    /// Resources that wait for the leases of other nodes, each with the end of its wait and those nodes.
+    /// Resources that wait for the leases of other nodes, each with the end of its wait and those
+    /// nodes.
     leases: Vec<(String, Instant, BTreeSet<NodeId>)>,
     /// Resources whose wait is over, and that only need newer evidence of quorum.
     evidence: Vec<String>,
-    /// Addresses that will start without a lease. Each start waits until all members have been told that the address has no lease.
+    /// Addresses that will start without a lease. Each start waits until all members have been told
+    /// that the address has no lease.
     unleased: Vec<String>,
     /// Starts that wait for a check of the network.
     network: Vec<Action>,
@@ -55,7 +57,8 @@ pub(crate) struct Gatekeeper<'a> {
     pub(crate) lease_quorum: &'a LeaseQuorum,
     /// What the members know that this node may hold.
     pub(crate) lease_policy: &'a OwnLeasePolicy,
-    /// What is known about the other nodes' leases, which tells when the leases of other nodes have expired.
+    /// What is known about the other nodes' leases, which tells when the leases of other nodes have
+    /// expired.
     pub(crate) peer_leases: &'a PeerLeases,
     /// The checks of this host's network, which tell whether this host is known to be connected.
     pub(crate) network_checks: &'a NetworkChecks,
@@ -79,8 +82,8 @@ impl Gatekeeper<'_> {
             }
             _ => return Gate::Open { lease: None },
         };
-        // The network is checked last, so that the answer is recent. An unplanned start only repeats the start of a resource that is
-        // already here, so it needs no check.
+        // The network is checked last, so that the answer is recent. An unplanned start only
+        // repeats the start of a resource that is already here, so it needs no check.
         let takes_over = matches!(gate, Gate::Open { .. }) && job.step.is_some();
         if takes_over
             && self.network_checks.is_missing(&job.action)
@@ -95,15 +98,17 @@ impl Gatekeeper<'_> {
     /// Decides whether a resource may be started or promoted without a lease.
     fn gate_without_lease(&self, job: &Job, blockers: &mut Blockers) -> Gate {
         let resource = &job.action.resource;
-        // The members assume that a lost node's addresses expire. So they must first learn that this address won't.
+        // The members assume that a lost node's addresses expire. So they must first learn that
+        // this address won't.
         if (job.action.agent.is_address() || job.leased)
             && !self.lease_policy.allowed_unleased.contains(resource)
         {
             blockers.unleased.push(resource.clone());
             return Gate::Shut;
         }
-        // The plan assumes that a node without a manager runs nothing, but a node that has just joined may still bring its manager. An
-        // unplanned start only removes a lease, and must not wait until that lease has expired.
+        // The plan assumes that a node without a manager runs nothing, but a node that has just
+        // joined may still bring its manager. An unplanned start only removes a lease, and must not
+        // wait until that lease has expired.
         let may_run_twice = job.step.is_some() && self.cx.ring.newcomers.are_awaited();
         if may_run_twice
             || !self
@@ -115,11 +120,12 @@ impl Gatekeeper<'_> {
         Gate::Open { lease: None }
     }
 
-    /// Decides whether a resource may be started on a lease. The leases of all other possible holders must have expired, and this node's
-    /// ring must have been alive since then.
+    /// Decides whether a resource may be started on a lease. The leases of all other possible
+    /// holders must have expired, and this node's ring must have been alive since then.
     fn gate_on_lease(&self, job: &Job, blockers: &mut Blockers) -> Gate {
         let (resource, lease) = (&job.action.resource, self.lease_policy.current_length);
-        // The plan treats a member that is to be fenced as stopped, but that member holds its resources until it is off.
+        // The plan treats a member that is to be fenced as stopped, but that member holds its
+        // resources until it is off.
         let is_alone = !job.action.meta.contains_key("clone-max");
         let starts = job.action.operation == Operation::Start;
         let is_taken = starts && is_alone && self.shared.is_held_elsewhere(self.cx.me, resource);
@@ -132,7 +138,8 @@ impl Gatekeeper<'_> {
         if unfenced.count() > 0 {
             return Gate::Shut;
         }
-        // Members report what they hold, and fenced nodes hold nothing. Only the remaining nodes are waited for.
+        // Members report what they hold, and fenced nodes hold nothing. Only the remaining nodes
+        // are waited for.
         let nodes = self.shared.nodes.iter();
         let fenced = nodes.filter(|(_, status)| status.presence == Presence::Fenced);
         let fenced = fenced.map(|(node, _)| *node);
@@ -148,16 +155,17 @@ impl Gatekeeper<'_> {
                 .push((resource.clone(), free, holders.unwrap_or_default()));
             return Gate::Until(free);
         }
-        // The evidence must be dated after the other leases expired. All members were then on this ring, so no other ring can have renewed
-        // those leases. After a late start, the evidence must also be newer than that start.
+        // The evidence must be dated after the other leases expired. All members were then on this
+        // ring, so no other ring can have renewed those leases. After a late start, the evidence
+        // must also be newer than that start.
         let after = free.max(self.retries.last_late_start(resource));
         let (now, ring) = (self.cx.now, self.cx.ring.id);
         let Some((since, until)) = self.leases.first_lease(now, ring, after, lease) else {
             blockers.evidence.push(resource.clone());
             return Gate::Shut;
         };
-        // The members don't wait for a node that has announced that it holds nothing. So they must first learn that this node will hold a
-        // lease.
+        // The members don't wait for a node that has announced that it holds nothing. So they must
+        // first learn that this node will hold a lease.
         if !self.lease_policy.may_hold {
             return Gate::Shut;
         }
@@ -171,14 +179,15 @@ impl Gatekeeper<'_> {
             lease: Some(Lease {
                 since,
                 until,
-                // In a contested partition, the old holder may be quorate too. It then still has the address, and answers an ARP probe.
+                // In a contested partition, the old holder may be quorate too. It then still has
+                // the address, and answers an ARP probe.
                 inherited: was_held && !is_contested(self.cx, self.shared, self.lease_acks),
             }),
         }
     }
 
-    /// Returns true if this node knows that no other member is acting on the resource. That isn't known until the members have settled,
-    /// although the ring may already be quorate.
+    /// Returns true if this node knows that no other member is acting on the resource. That isn't
+    /// known until the members have settled, although the ring may already be quorate.
     fn may_start_in_place(&self, resource: &str) -> bool {
         let begun = self.cx.view.iter().flat_map(|view| view.in_flight.values());
         self.cx.is_settled() && begun.flatten().all(|(id, _)| id != resource)
@@ -224,12 +233,14 @@ impl WaitHandler<'_> {
         let before = waits.len();
         waits.retain(|resource| !blockers.evidence.contains(resource));
         if waits.len() < before {
-            // An idle ring holds its token, which would delay the evidence that the start needs. Any message makes the token move.
+            // An idle ring holds its token, which would delay the evidence that the start needs.
+            // Any message makes the token move.
             self.out.send(&Message::Report(Report::default()));
         }
     }
 
-    /// Asks the hosts of absent nodes to release their leases before they expire: those in `holders`, or all if it is empty.
+    /// Asks the hosts of absent nodes to release their leases before they expire: those in
+    /// `holders`, or all if it is empty.
     fn revoke(&mut self, holders: &BTreeSet<NodeId>, until: Instant) {
         for node in self.peer_leases.not_yet_revoked(holders) {
             let Some(nonce) = self.revocation_nonces.of(node) else {

@@ -1,7 +1,7 @@
 //! Decides when a node that is shutting down may leave the cluster.
 //!
-//! The node first announces its departure with the attribute `shutdown`. The scheduler then moves its resources away, and the node leaves
-//! once they run elsewhere.
+//! The node first announces its departure with the attribute `shutdown`. The scheduler then moves
+//! its resources away, and the node leaves once they run elsewhere.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -19,7 +19,8 @@ use crate::sync::context::Context;
 use crate::sync::outbox::Effects;
 use crate::{Instant, fencing};
 
-/// A leaving node that hasn't been asked to stop anything after this time may leave with unmanaged or leased resources still running.
+/// A leaving node that hasn't been asked to stop anything after this time may leave with unmanaged
+/// or leased resources still running.
 const STOP_REQUEST_WAIT: Duration = Duration::from_secs(2);
 /// Maximum time a leaving node that holds nothing waits for its resources to start elsewhere.
 const HANDOVER_WAIT: Duration = Duration::from_secs(10);
@@ -102,8 +103,8 @@ impl Departure<'_> {
         ends.into_iter().find(|end| *end > self.cx.now)
     }
 
-    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and its resources run elsewhere. Also
-    /// returns true once it has waited long enough.
+    /// Returns true if this node can leave now: it has announced its departure, holds nothing, and
+    /// its resources run elsewhere. Also returns true once it has waited long enough.
     pub(crate) fn can_leave(&self) -> bool {
         let Some(Leaving { since, held, .. }) = self.leaving else {
             return false;
@@ -120,8 +121,9 @@ impl Departure<'_> {
         let over = is_taken_over() || waited >= HANDOVER_WAIT;
         let done = !self.cx.is_settled() || is_announced && over;
         let holds = self.own.possibly_held().next().is_some();
-        // Unmanaged resources may stay, as in Pacemaker. That excludes the case in which only this node is in maintenance, because other
-        // nodes would start the resources as soon as it has left. A resource that couldn't be stopped may still get this node fenced.
+        // Unmanaged resources may stay, as in Pacemaker. That excludes the case in which only this
+        // node is in maintenance, because other nodes would start the resources as soon as it has
+        // left. A resource that couldn't be stopped may still get this node fenced.
         let config = &self.shared.config;
         let mut held_resources = self.own.possibly_held();
         let may_leave_them_running = held_resources
@@ -144,7 +146,8 @@ impl Departure<'_> {
                 .own
                 .possibly_held()
                 .all(|id| intent::is_unmanaged(config, id));
-        // A ring that keeps changing never delivers the announcement. The node can leave anyway, because its leases end by themselves.
+        // A ring that keeps changing never delivers the announcement. The node can leave anyway,
+        // because its leases end by themselves.
         let is_unheard = !is_announced
             && waited >= HANDOVER_WAIT
             && self.local.is_idle()
@@ -158,8 +161,9 @@ impl Departure<'_> {
         own.is_none_or(|own| own.attributes.contains_key("shutdown"))
     }
 
-    /// Returns an event that says why this node can't leave: it has resources that couldn't be stopped, or that must not be stopped. Other
-    /// nodes would start them a second time once it has left.
+    /// Returns an event that says why this node can't leave: it has resources that couldn't be
+    /// stopped, or that must not be stopped. Other nodes would start them a second time once it has
+    /// left.
     pub(crate) fn blocker(&self) -> Option<Event> {
         let waits = self
             .leaving

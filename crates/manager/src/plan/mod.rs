@@ -1,7 +1,9 @@
-//! Makes a plan: runs the scheduler on the shared state, and translates its result into the steps of a [`Graph`].
+//! Makes a plan: runs the scheduler on the shared state, and translates its result into the steps
+//! of a [`Graph`].
 //!
-//! No other module reads the scheduler's steps. The submodules carry the plan out: `transition` begins and ends transitions, `gate` holds
-//! starts back until they are safe, and `resources` handles the results of this node's actions.
+//! No other module reads the scheduler's steps. The submodules carry the plan out: `transition`
+//! begins and ends transitions, `gate` holds starts back until they are safe, and `resources`
+//! handles the results of this node's actions.
 
 pub(crate) mod changes;
 pub(crate) mod gate;
@@ -78,8 +80,8 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
     };
     let mut left_out = BTreeSet::new();
     let mut done = BTreeSet::new();
-    // Steps that depend on each other in a cycle would wait for ever. So a step only waits for steps that come earlier in the scheduler's
-    // order.
+    // Steps that depend on each other in a cycle would wait for ever. So a step only waits for
+    // steps that come earlier in the scheduler's order.
     for place in placed.graph.sequence() {
         let number = |place: usize| u32::try_from(place + 1).unwrap_or(u32::MAX);
         let (id, step) = (number(place), &placed.graph.steps[place]);
@@ -107,8 +109,9 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
     Ok(made)
 }
 
-/// Makes the stops of a node's addresses wait for the stop of a deleted `IPsrcaddr` there, whose constraints were deleted with it. If a
-/// source address went first, the kernel would remove the host's routes.
+/// Makes the stops of a node's addresses wait for the stop of a deleted `IPsrcaddr` there, whose
+/// constraints were deleted with it. If a source address went first, the kernel would remove the
+/// host's routes.
 fn stop_deleted_sources_first(situation: &PlanInput<'_>, steps: &mut [placement::Step]) {
     let is_stop_of = |step: &placement::Step, kind: &str| {
         step.task == "stop" && step.agent.as_ref().is_some_and(|(_, _, it)| &**it == kind)
@@ -143,7 +146,8 @@ fn names(situation: &PlanInput<'_>, cib: &Cib) -> BTreeMap<String, NodeId> {
     configured.chain(seen).collect()
 }
 
-/// Puts members with an older protocol version or a duplicate name into standby, so that they get no resources.
+/// Puts members with an older protocol version or a duplicate name into standby, so that they get
+/// no resources.
 fn ban_unfit_members(situation: &PlanInput<'_>, cib: &mut Cib) {
     let (_, newest) = situation.features;
     for (id, status) in &situation.shared.nodes {
@@ -256,7 +260,8 @@ impl Planner<'_> {
         Verdict::Do(work)
     }
 
-    /// Raises the timeout of a deleted resource's stop: the configured one was deleted with the resource.
+    /// Raises the timeout of a deleted resource's stop: the configured one was deleted with the
+    /// resource.
     fn with_stop_timeout(&self, mut work: Work) -> Work {
         if let Work::Agent { action, .. } = &mut work
             && action.operation == Operation::Stop
@@ -272,8 +277,8 @@ impl Planner<'_> {
         work
     }
 
-    /// Translates a step that fences the node called `name`, unless the final check refuses it. `how` is the scheduler's word for the
-    /// operation.
+    /// Translates a step that fences the node called `name`, unless the final check refuses it.
+    /// `how` is the scheduler's word for the operation.
     fn translate_fencing(&mut self, target: Option<NodeId>, name: &str, how: &str) -> Verdict {
         let operation = match how {
             "off" => FenceOperation::Off,
@@ -317,7 +322,8 @@ const DELETED_STOP_TIMEOUT: Duration = Duration::from_mins(5);
 /// An agent's class, provider and type.
 type AgentName = (Text, Option<Text>, Text);
 
-/// Builds the work for a step that runs an agent. Returns a message if the agent or the operation is unknown.
+/// Builds the work for a step that runs an agent. Returns a message if the agent or the operation
+/// is unknown.
 fn agent_work(
     step: &placement::Step,
     node: NodeId,
@@ -386,8 +392,8 @@ fn agent_work(
     })
 }
 
-/// Returns when time alone may change the plan, in seconds since 1970: when a failure expires, a date in a rule passes, or
-/// `cluster-recheck-interval` ends.
+/// Returns when time alone may change the plan, in seconds since 1970: when a failure expires, a
+/// date in a rule passes, or `cluster-recheck-interval` ends.
 fn next_recheck(situation: &PlanInput<'_>) -> u64 {
     let shared = situation.shared;
     let interval = shared.config.setting("cluster-recheck-interval").period();

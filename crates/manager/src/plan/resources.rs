@@ -1,6 +1,7 @@
 //! Queues the actions on this node's resources, and handles the executor's answers.
 //!
-//! Each answer updates this node's leases and its own status, and is then reported to the other members over the ring.
+//! Each answer updates this node's leases and its own status, and is then reported to the other
+//! members over the ring.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -93,8 +94,8 @@ impl ResourceHandler<'_> {
                 .allowed_unleased
                 .contains(&action.resource)
         {
-            // The members still have the address on this node's list of unleased resources, because its last stop wasn't announced yet. It
-            // has to stay on that list.
+            // The members still have the address on this node's list of unleased resources, because
+            // its last stop wasn't announced yet. It has to stay on that list.
             self.lease_policy.unleased.insert(action.resource.clone());
         }
     }
@@ -110,15 +111,16 @@ impl ResourceHandler<'_> {
                 && had_lease
                 && self.leases.has_ended(&action.resource, self.cx.now)
             {
-                // The lease has ended, so the kernel has already removed the address. Reporting a failed stop would keep it from starting
-                // elsewhere.
+                // The lease has ended, so the kernel has already removed the address. Reporting a
+                // failed stop would keep it from starting elsewhere.
                 ended.outcome = Outcome::done(ExitCode::Ok).because(LEASE_EXPIRED);
             }
             self.on_ended(ended);
         }
     }
 
-    /// Records the result of an action in this node's leases and status, and reports it to the members.
+    /// Records the result of an action in this node's leases and status, and reports it to the
+    /// members.
     pub(crate) fn on_ended(&mut self, ended: EndedJob) {
         let EndedJob {
             attempt,
@@ -131,7 +133,8 @@ impl ResourceHandler<'_> {
         if job.action.operation == Operation::Monitor && !job.action.interval.is_zero() {
             // A monitor can't find a suspended resource, which must not be reported as stopped yet.
             if self.suspended.contains(&job.action.resource) {
-                // The members wait for a monitor's first run, and would plan nothing for the resource until that step is overdue.
+                // The members wait for a monitor's first run, and would plan nothing for the
+                // resource until that step is overdue.
                 self.out
                     .emit(Vec::from_iter(job.step.map(ExecutorRequest::Drop)));
                 return;
@@ -142,7 +145,8 @@ impl ResourceHandler<'_> {
         if self.is_excused(&job, &outcome) {
             let resource = &job.action.resource;
             if self.lease_policy.unleased.contains(resource) {
-                // The resource may still be here without a lease, so it isn't reported as stopped. It is started in place again.
+                // The resource may still be here without a lease, so it isn't reported as stopped.
+                // It is started in place again.
                 self.leases.release(resource);
             } else {
                 self.report_as_stopped(resource, &outcome.reason);
@@ -209,8 +213,8 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Returns true if an action was cancelled because its lease had expired before it ran. The resource then isn't held, no failure is
-    /// counted, and all members plan again.
+    /// Returns true if an action was cancelled because its lease had expired before it ran. The
+    /// resource then isn't held, no failure is counted, and all members plan again.
     fn is_excused(&mut self, job: &Job, outcome: &Outcome) -> bool {
         let is_start = job.action.operation == Operation::Start;
         let late = job.leased && outcome.execution == Execution::Cancelled;
@@ -232,7 +236,8 @@ impl ResourceHandler<'_> {
             history.agent.clone_from(&done.agent);
             history.insert(done.record.clone());
         }
-        // Without a membership there is no one to tell. The result will be part of this node's next `Hello`.
+        // Without a membership there is no one to tell. The result will be part of this node's next
+        // `Hello`.
         if self.cx.view.is_some() {
             self.out.send(&Message::Report(report));
         }
@@ -257,7 +262,8 @@ impl ResourceHandler<'_> {
                 if runs
                     && (self.leases.is_held(resource)
                         || self.lease_policy.unleased.contains(resource)) => {}
-            // A probe has found a resource that an earlier process of this node started, or that was started outside the cluster.
+            // A probe has found a resource that an earlier process of this node started, or that
+            // was started outside the cluster.
             Operation::Monitor if runs && self.shared.needs_lease(resource) => {
                 self.leases.hold(resource, None);
             }
@@ -282,8 +288,9 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Returns the node attributes that count a failure, as Pacemaker sets them. A failed start or stop makes the fail count infinite,
-    /// other failures add one, and a failed probe doesn't count.
+    /// Returns the node attributes that count a failure, as Pacemaker sets them. A failed start or
+    /// stop makes the fail count infinite, other failures add one, and a failed probe doesn't
+    /// count.
     fn count_failure(&self, done: &ActionResult) -> Vec<(String, Option<String>)> {
         let record = &done.record;
         let probe = record.operation == Operation::Monitor && record.interval_ms == 0;
@@ -333,7 +340,8 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Handles the resources whose lease has expired: they are either suspended or reported as stopped.
+    /// Handles the resources whose lease has expired: they are either suspended or reported as
+    /// stopped.
     pub(crate) fn expire_leases(&mut self) {
         for resource in self.leases.take_expired(self.cx.now) {
             self.out.event(Event::LeaseExpired {
@@ -343,8 +351,8 @@ impl ResourceHandler<'_> {
                 .local
                 .last_action_as(&resource, Operation::Start)
                 .is_some();
-            // Reporting the address as stopped would restart the services that depend on it. While this node is still a member, no other
-            // node takes it over.
+            // Reporting the address as stopped would restart the services that depend on it. While
+            // this node is still a member, no other node takes it over.
             if is_known && self.shared.has_services(self.own) && self.cx.is_quorate() {
                 self.suspended.insert(resource);
             } else {
@@ -353,17 +361,19 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Starts suspended resources again in place, once the ring is back. Returns true if there are such resources.
+    /// Starts suspended resources again in place, once the ring is back. Returns true if there are
+    /// such resources.
     ///
-    /// This node has stayed a member, so all members still believe that the resources run here, and the services that depend on them are
-    /// not restarted.
+    /// This node has stayed a member, so all members still believe that the resources run here, and
+    /// the services that depend on them are not restarted.
     pub(crate) fn resume_suspended(&mut self, lease: Duration) -> bool {
         let is_back = self.cx.ring.synchronised
             && self.cx.is_quorate()
             && self.leases.is_fresh(self.cx.now, lease);
         let resumes = is_back && !self.suspended.is_empty();
         if resumes {
-            // The resources stay suspended until their start begins, because a new transition drops waiting jobs.
+            // The resources stay suspended until their start begins, because a new transition drops
+            // waiting jobs.
             for resource in self.suspended.clone() {
                 self.local.drop_unplanned(&resource);
                 self.start_in_place(&resource);
@@ -386,10 +396,12 @@ impl ResourceHandler<'_> {
         history.may_hold().then_some(history)
     }
 
-    /// Runs the start of a resource that is already here again, so that it gets a lease from this process, or loses its lease.
+    /// Runs the start of a resource that is already here again, so that it gets a lease from this
+    /// process, or loses its lease.
     ///
-    /// This start isn't planned, so it only happens while all members know that the resource is here. If the resource was cleaned up or
-    /// found stopped, another node may be about to start it.
+    /// This start isn't planned, so it only happens while all members know that the resource is
+    /// here. If the resource was cleaned up or found stopped, another node may be about to start
+    /// it.
     pub(crate) fn start_in_place(&mut self, resource: &str) {
         self.leases.release(resource);
         let Some(history) = self.history_if_held(resource) else {
@@ -410,8 +422,9 @@ impl ResourceHandler<'_> {
 
     /// Drops the jobs that haven't started, and returns their transition steps.
     ///
-    /// No plan would repeat a dropped start in place, because all members believe that the resource runs here. So such a resource is marked
-    /// as found by a probe, and the next renewal starts it again.
+    /// No plan would repeat a dropped start in place, because all members believe that the resource
+    /// runs here. So such a resource is marked as found by a probe, and the next renewal starts it
+    /// again.
     pub(crate) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
         let dropped = self.local.drop_waiting();
         for job in dropped.iter().filter(|job| job.step.is_none()) {
@@ -437,7 +450,8 @@ impl ResourceHandler<'_> {
         }
     }
 
-    /// Handles a resource that disappeared before its lease expired. It is reported with the result that its next monitor would have.
+    /// Handles a resource that disappeared before its lease expired. It is reported with the result
+    /// that its next monitor would have.
     fn on_taken_away(&mut self, resource: &str) {
         let reason = "it was removed from outside the cluster";
         match self.local.recurring_of(resource) {
@@ -488,7 +502,8 @@ impl ResourceHandler<'_> {
     /// Reports that a resource is no longer held here, as if a probe had found it stopped.
     fn report_as_stopped(&mut self, resource: &str, reason: &str) {
         self.leases.release(resource);
-        // Also if the stop is known already: a monitor that was planned before the stop may have begun since.
+        // Also if the stop is known already: a monitor that was planned before the stop may have
+        // begun since.
         let ended = self.local.cancel_recurring(resource, |_| true);
         self.out.emit(ended);
         let Some(history) = self.history_if_held(resource) else {
@@ -529,7 +544,8 @@ impl ResourceHandler<'_> {
         });
     }
 
-    /// Stops everything that this node holds, because it can no longer understand the other members' messages.
+    /// Stops everything that this node holds, because it can no longer understand the other
+    /// members' messages.
     pub(crate) fn stop_all(&mut self) {
         self.local.drop_waiting();
         let held: Vec<_> = self.own.possibly_held().map(ToString::to_string).collect();

@@ -1,5 +1,5 @@
-//! The state of planning: the current transition, earlier transitions that still have running steps, and what decides when the next plan is
-//! made.
+//! The state of planning: the current transition, earlier transitions that still have running
+//! steps, and what decides when the next plan is made.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -43,8 +43,8 @@ impl Planning {
         self.transition.is_none() && self.unfinished.is_empty() && !self.needs_plan
     }
 
-    /// Returns the running steps of the current and of earlier transitions. Each has its transition number and step number, and the time at
-    /// which it started.
+    /// Returns the running steps of the current and of earlier transitions. Each has its transition
+    /// number and step number, and the time at which it started.
     pub(crate) fn running(&self) -> impl Iterator<Item = ((u32, u32), &Step, Instant)> {
         let current = self.transition.iter().flat_map(|transition| {
             let number = transition.number();
@@ -86,7 +86,8 @@ impl Planning {
                 .contains(base_id(resource))
     }
 
-    /// Ends a step of the current transition. Returns false if that transition has no such running step.
+    /// Ends a step of the current transition. Returns false if that transition has no such running
+    /// step.
     pub(crate) fn end_current(&mut self, (number, step): (u32, u32), is_done: bool) -> bool {
         let current = self.transition.as_mut();
         let current = current.filter(|transition| transition.number() == number);

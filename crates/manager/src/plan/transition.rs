@@ -1,7 +1,7 @@
 //! Begins and ends transitions, and carries out the steps that need no agent.
 //!
-//! This module also sends the announcements that only the DC (designated controller) makes: that a step is overdue, and that it is time to
-//! plan again.
+//! This module also sends the announcements that only the DC (designated controller) makes: that a
+//! step is overdue, and that it is time to plan again.
 
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
@@ -28,16 +28,17 @@ use crate::{Instant, NodeId, PlanInput};
 /// The pause after too many consecutive plans that end at once.
 const PLANS_PAUSE: Duration = Duration::from_secs(10);
 
-/// How many transitions in a row may be abandoned because a node attribute changed. The next transition runs to its end. Otherwise an agent
-/// that sets an attribute in each `notify` would block everything else.
+/// How many transitions in a row may be abandoned because a node attribute changed. The next
+/// transition runs to its end. Otherwise an agent that sets an attribute in each `notify` would
+/// block everything else.
 const ATTRIBUTE_ABORTS_MAX: u32 = 3;
 
 /// Maximum time for a report to pass through the ring before the DC declares an action overdue.
 const REPORT_MAX: Duration = Duration::from_secs(30);
 
 impl Planning {
-    /// Notes that a new plan is needed, and abandons the current transition. Returns false if there is no transition, or if it has to run
-    /// to its end.
+    /// Notes that a new plan is needed, and abandons the current transition. Returns false if there
+    /// is no transition, or if it has to run to its end.
     pub(crate) fn abandon(&mut self, cx: &Context, why: AbandonReason) -> bool {
         self.needs_plan = true;
         let disturbed = cx.view.as_ref().map_or(0, |view| view.attribute_aborts);
@@ -70,7 +71,8 @@ impl Planning {
         overdue.chain(others.into_iter().flatten()).min()
     }
 
-    /// If this node is the DC, sends the announcements that are due: overdue steps, the end of the wait for results, and the time.
+    /// If this node is the DC, sends the announcements that are due: overdue steps, the end of the
+    /// wait for results, and the time.
     pub(crate) fn announce_as_dc(
         &mut self,
         cx: &Context,
@@ -137,7 +139,8 @@ impl TransitionHandler<'_> {
         }))
     }
 
-    /// Reports what a plan can't do, and notes when to plan again. Returns true if the plan has steps.
+    /// Reports what a plan can't do, and notes when to plan again. Returns true if the plan has
+    /// steps.
     pub(crate) fn accept_plan(&mut self, graph: &Graph, impossible: BTreeSet<String>) -> bool {
         for why in &impossible {
             if !self.planning.errors.contains(why) {
@@ -186,7 +189,8 @@ impl TransitionHandler<'_> {
         }
     }
 
-    /// Pauses planning. An endless series of plans would block this node, including its ring. Returns the end of the pause.
+    /// Pauses planning. An endless series of plans would block this node, including its ring.
+    /// Returns the end of the pause.
     pub(crate) fn plan_later(&mut self) -> Instant {
         let why = "each plan needs another at once; planning again in 10 s".to_string();
         self.out.event(Event::NotPlaced(why.clone()));
@@ -254,7 +258,8 @@ impl TransitionHandler<'_> {
             self.planning.reported_overdue.clear();
         }
         if abandoned.is_none() && self.planning.unfinished.busy_resources(self.cx).is_empty() {
-            // No node has taken these resources over. A node that starts one of them later isn't the direct successor of its last holder.
+            // No node has taken these resources over. A node that starts one of them later isn't
+            // the direct successor of its last holder.
             self.shared.handovers.clear();
         }
     }

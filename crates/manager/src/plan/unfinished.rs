@@ -1,8 +1,9 @@
 //! Tracks the actions of earlier transitions that are still running when the cluster plans again.
 //!
-//! A new plan normally waits until those actions have ended, so that it knows their results. But an agent may need minutes, and a lost
-//! node's address would be missing all that time. So after a short wait, the DC tells all members to plan without the results. Resources
-//! with a running action, and the resources that wait for them, are left alone until the action ends.
+//! A new plan normally waits until those actions have ended, so that it knows their results. But an
+//! agent may need minutes, and a lost node's address would be missing all that time. So after a
+//! short wait, the DC tells all members to plan without the results. Resources with a running
+//! action, and the resources that wait for them, are left alone until the action ends.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
@@ -17,7 +18,8 @@ use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
 
-/// How long a new plan waits for running actions. Most actions end within this time, which saves a second plan.
+/// How long a new plan waits for running actions. Most actions end within this time, which saves a
+/// second plan.
 const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Earlier transitions with running steps.
@@ -26,14 +28,16 @@ const RESULTS_TIMEOUT: Duration = Duration::from_millis(100);
 pub(crate) struct Unfinished {
     /// Abandoned transitions with running steps, by number. They still send post-notifications.
     transitions: BTreeMap<u32, Transition>,
-    /// Since when a new plan has been waiting for running actions, and whether this node, as the DC, has announced the end of that wait.
+    /// Since when a new plan has been waiting for running actions, and whether this node, as the
+    /// DC, has announced the end of that wait.
     waiting_since: Option<(Instant, bool)>,
     /// True if the next plan doesn't wait for actions from an earlier membership.
     skip_wait: bool,
 }
 
 impl Unfinished {
-    /// Forgets everything after a membership change. Members report their running actions again in their `Hello`.
+    /// Forgets everything after a membership change. Members report their running actions again in
+    /// their `Hello`.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }
@@ -44,7 +48,8 @@ impl Unfinished {
         transition.is_some_and(|transition| transition.end(step, done).is_some())
     }
 
-    /// Returns the steps that can start now, with the numbers of their transitions, and forgets transitions that are over.
+    /// Returns the steps that can start now, with the numbers of their transitions, and forgets
+    /// transitions that are over.
     pub(crate) fn begin(&mut self, now: Instant) -> Vec<(u32, Step)> {
         let mut ready = Vec::new();
         self.transitions.retain(|number, transition| {
@@ -86,7 +91,8 @@ impl Unfinished {
         }
     }
 
-    /// Handles the DC's announcement: the next plan doesn't wait for actions from an earlier membership.
+    /// Handles the DC's announcement: the next plan doesn't wait for actions from an earlier
+    /// membership.
     pub(crate) fn on_announcement(&mut self) {
         self.skip_wait = true;
     }
@@ -110,8 +116,8 @@ impl Unfinished {
         is_free
     }
 
-    /// Returns the resources with a running action. Clone instances are listed without their number, because each plan numbers them anew.
-    /// An empty name stands for a running fencing.
+    /// Returns the resources with a running action. Clone instances are listed without their
+    /// number, because each plan numbers them anew. An empty name stands for a running fencing.
     pub(super) fn busy_resources(&self, cx: &Context) -> BTreeSet<String> {
         let steps = self.running();
         let steps = steps.filter_map(|(_, step, _)| resource_of(&step.work));
@@ -127,7 +133,8 @@ pub(crate) fn is_busy(busy: &BTreeSet<String>, work: &Work) -> bool {
     resource_of(work).is_some_and(|id| busy.contains(base_id(id)))
 }
 
-/// Returns the resource that a step acts on. A fencing has the empty name, and a pseudo-action has none.
+/// Returns the resource that a step acts on. A fencing has the empty name, and a pseudo-action has
+/// none.
 pub(super) fn resource_of(work: &Work) -> Option<&str> {
     match work {
         Work::Pseudo(_) => None,

@@ -1,5 +1,5 @@
-//! The request to run one action of a resource agent. The manager puts an [`Action`] into [`Output::Act`](crate::Output::Act), and the
-//! executor runs it.
+//! The request to run one action of a resource agent. The manager puts an [`Action`] into
+//! [`Output::Act`](crate::Output::Act), and the executor runs it.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -11,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{Agent, Lease};
 
-/// The id of one request to the executor, which the answer repeats. An answer with an id that is no longer awaited is ignored.
+/// The id of one request to the executor, which the answer repeats. An answer with an id that is no
+/// longer awaited is ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct AttemptId(pub u64);
@@ -23,7 +24,8 @@ pub enum Operation {
     Start,
     /// Stop the resource. Succeeds if it is already stopped.
     Stop,
-    /// Check the resource's state. Without an interval, this is a probe, and the resource may well not be running here.
+    /// Check the resource's state. Without an interval, this is a probe, and the resource may well
+    /// not be running here.
     Monitor,
     /// Promote an unpromoted instance.
     Promote,
@@ -114,17 +116,19 @@ pub struct Action {
     pub agent: Agent,
     /// Operation to run.
     pub operation: Operation,
-    /// Interval of a recurring operation. Zero for all others; a monitor with interval zero is a probe.
+    /// Interval of a recurring operation. Zero for all others; a monitor with interval zero is a
+    /// probe.
     pub interval: Duration,
     /// Time after which the action is terminated and counts as failed; Pacemaker's default is 20 s.
     pub timeout: Duration,
     /// Resource parameters by name: `ip`, `cidr_netmask`.
     pub parameters: BTreeMap<String, String>,
-    /// Environment passed to the agent besides `interval`, `timeout` and `name`: meta-attributes of the resource and the
-    /// operation by their CIB names (`clone-max`, `on_node`, `notify_type`).
+    /// Environment passed to the agent besides `interval`, `timeout` and `name`: meta-attributes of
+    /// the resource and the operation by their CIB names (`clone-max`, `on_node`, `notify_type`).
     pub meta: BTreeMap<String, String>,
-    /// How long the resource may be held. Only set when starting an address ([`Agent::is_address`]). Without a lease, the
-    /// address stays until it is stopped, as in Pacemaker.
+    /// How long the resource may be held. Only set when starting an address
+    /// ([`Agent::is_address`]). Without a lease, the address stays until it is stopped, as in
+    /// Pacemaker.
     pub lease: Option<Lease>,
 }
 

@@ -1,4 +1,5 @@
-//! The request to run a fence agent. The manager puts a [`Fencing`] into [`Output::Fence`](crate::Output::Fence), and the executor runs it.
+//! The request to run a fence agent. The manager puts a [`Fencing`] into
+//! [`Output::Fence`](crate::Output::Fence), and the executor runs it.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -24,8 +25,9 @@ pub enum FenceOperation {
     List,
     /// Print the agent's metadata as XML.
     Metadata,
-    /// Check whether the device can fence the target, by the method that `pcmk_host_check` sets. This isn't an action of the agents: the
-    /// executor carries it out. The exit code is 0 if the device can, and 6 with a reason if it can't.
+    /// Check whether the device can fence the target, by the method that `pcmk_host_check` sets.
+    /// This isn't an action of the agents: the executor carries it out. The exit code is 0 if the
+    /// device can, and 6 with a reason if it can't.
     Serves,
 }
 
@@ -67,10 +69,10 @@ pub struct Fencing {
     pub operation: FenceOperation,
     /// The node to fence. `None` if the request is about the device itself.
     pub target: Option<String>,
-    /// The device's parameters as configured. Most, such as `ip` and `username`, are for the agent. Those that begin with `pcmk_` control
-    /// how the executor calls the agent.
+    /// The device's parameters as configured. Most, such as `ip` and `username`, are for the agent.
+    /// Those that begin with `pcmk_` control how the executor calls the agent.
     pub parameters: BTreeMap<String, String>,
-    /// Time after which the request is terminated and counts as failed, unless a parameter such as `pcmk_reboot_timeout`
-    /// overrides it. Pacemaker's `stonith-timeout` defaults to 60 s.
+    /// Time after which the request is terminated and counts as failed, unless a parameter such as
+    /// `pcmk_reboot_timeout` overrides it. Pacemaker's `stonith-timeout` defaults to 60 s.
     pub timeout: Duration,
 }

@@ -1,8 +1,9 @@
-//! Types for requesting actions on resources and reporting their results. They are plain data, shared by a real host, a
-//! simulation and programs that manage their own resources.
+//! Types for requesting actions on resources and reporting their results. They are plain data,
+//! shared by a real host, a simulation and programs that manage their own resources.
 //!
-//! An [`Action`] describes what to do with a resource; an [`Outcome`] is the result, with OCF exit codes and Pacemaker's
-//! execution statuses. [`Renewal`] and [`Fencing`] cover the two requests that aren't actions on a resource.
+//! An [`Action`] describes what to do with a resource; an [`Outcome`] is the result, with OCF exit
+//! codes and Pacemaker's execution statuses. [`Renewal`] and [`Fencing`] cover the two requests
+//! that aren't actions on a resource.
 
 mod action;
 mod fencing;

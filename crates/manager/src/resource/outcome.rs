@@ -1,12 +1,14 @@
-//! The result of an agent's action, which the executor returns in [`Input::Done`](crate::Input::Done): an OCF exit code, Pacemaker's
-//! execution status, and the agent's messages.
+//! The result of an agent's action, which the executor returns in
+//! [`Input::Done`](crate::Input::Done): an OCF exit code, Pacemaker's execution status, and the
+//! agent's messages.
 
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 use core::time::Duration;
 
-/// Maximum size of an agent's output in an outcome, in bytes. Debian's OCF agents print at most 13 KiB of metadata.
+/// Maximum size of an agent's output in an outcome, in bytes. Debian's OCF agents print at most
+/// 13 KiB of metadata.
 pub const OUTPUT_MAX: usize = 64 * 1024;
 
 /// Maximum length of a reason, in bytes.
@@ -114,7 +116,8 @@ impl fmt::Display for ExitCode {
 pub enum Execution {
     /// 0: the agent ran to completion and returned the exit code itself.
     Done,
-    /// 1: the action was no longer wanted, or its lease had expired before it ran. Nothing was started, and no failure is counted.
+    /// 1: the action was no longer wanted, or its lease had expired before it ran. Nothing was
+    /// started, and no failure is counted.
     Cancelled,
     /// 2: exceeded its timeout and was terminated.
     TimedOut,
@@ -171,11 +174,11 @@ pub struct Outcome {
     pub reason: String,
     /// The agent's standard output, truncated to [`OUTPUT_MAX`] bytes.
     pub output: String,
-    /// The last [`LOG_LINES_MAX`] lines that the agent has logged, oldest first, each cut like a reason. `status` shows them after a
-    /// failure.
+    /// The last [`LOG_LINES_MAX`] lines that the agent has logged, oldest first, each cut like a
+    /// reason. `status` shows them after a failure.
     pub log: Vec<String>,
-    /// The parameters whose change needs a restart, if [`Operation::ReloadAgent`](super::Operation) applies all others. `None` if the agent
-    /// can't reload.
+    /// The parameters whose change needs a restart, if [`Operation::ReloadAgent`](super::Operation)
+    /// applies all others. `None` if the agent can't reload.
     pub restart_parameters: Option<Vec<String>>,
     /// How long the action took.
     pub took: Duration,
@@ -218,7 +221,8 @@ impl Outcome {
         self.execution.op_status() == 0 && runs
     }
 
-    /// Sets the reason, cut to one line of [`REASON_MAX`] bytes, without colours and control characters.
+    /// Sets the reason, cut to one line of [`REASON_MAX`] bytes, without colours and control
+    /// characters.
     #[must_use]
     pub fn because(mut self, reason: &str) -> Self {
         self.reason = one_line(reason);
@@ -226,7 +230,8 @@ impl Outcome {
     }
 }
 
-/// Returns the first line of a text, cut to [`REASON_MAX`] bytes, without colours and control characters.
+/// Returns the first line of a text, cut to [`REASON_MAX`] bytes, without colours and control
+/// characters.
 #[must_use]
 pub fn one_line(text: &str) -> String {
     let plain = strip_control(text);
@@ -234,7 +239,8 @@ pub fn one_line(text: &str) -> String {
     String::from(&line[..line.floor_char_boundary(REASON_MAX)])
 }
 
-/// Removes terminal escape sequences, Unicode direction overrides, and control characters, which XML can't contain.
+/// Removes terminal escape sequences, Unicode direction overrides, and control characters, which
+/// XML can't contain.
 fn strip_control(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     let mut chars = text.chars().peekable();

@@ -1,4 +1,5 @@
-//! The changes that an operator can request through [`Input::Change`](crate::Input::Change), and the reasons why a change can fail.
+//! The changes that an operator can request through [`Input::Change`](crate::Input::Change), and
+//! the reasons why a change can fail.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -11,7 +12,8 @@ use crate::NodeId;
 use crate::config::document::CIB_MAX;
 use crate::config::stored_cib::CibVersion;
 
-/// The first words of the message of [`ChangeError::Stale`]. A client that sees them may read the configuration again and retry.
+/// The first words of the message of [`ChangeError::Stale`]. A client that sees them may read the
+/// configuration again and retry.
 pub const STALE: &str = "the configuration was changed meanwhile";
 
 /// A change of the shared state.
@@ -21,8 +23,9 @@ pub enum Change {
     Replace {
         /// The whole document. Its status section is ignored.
         text: Arc<str>,
-        /// `admin_epoch` and `epoch` of the configuration that the new configuration was made from. The change is refused if the current
-        /// configuration has other values. With `None`, it replaces any configuration.
+        /// `admin_epoch` and `epoch` of the configuration that the new configuration was made from.
+        /// The change is refused if the current configuration has other values. With `None`, it
+        /// replaces any configuration.
         based_on: Option<(u64, u64)>,
     },
     /// Forget a resource's history and failures, so that it is probed and tried again.
@@ -98,7 +101,8 @@ pub enum ChangeError {
         /// How many changes may be pending on one node.
         limit: usize,
     },
-    /// The change is in force, but some members haven't stored it within 30 s. It may be lost if all other members fail.
+    /// The change is in force, but some members haven't stored it within 30 s. It may be lost if
+    /// all other members fail.
     #[error(
         "the change is in force, but not yet on the disk of{}",
         node_list(nodes)
@@ -107,7 +111,8 @@ pub enum ChangeError {
         /// The members that haven't stored the change.
         nodes: Vec<NodeId>,
     },
-    /// The change was made, but the membership changed before all members had stored it. It may persist or be lost.
+    /// The change was made, but the membership changed before all members had stored it. It may
+    /// persist or be lost.
     #[error("this node was cut off before all members had stored the change: it may be lost")]
     Lost,
     /// This node is leaving the cluster.

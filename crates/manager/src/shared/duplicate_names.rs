@@ -1,7 +1,7 @@
 //! Handles nodes that have the same name.
 //!
-//! Fence devices identify machines by name, so a mistake in one corosync.conf could switch off the wrong machine. Neither node is fenced,
-//! and the node that came later gets no resources.
+//! Fence devices identify machines by name, so a mistake in one corosync.conf could switch off the
+//! wrong machine. Neither node is fenced, and the node that came later gets no resources.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -44,8 +44,8 @@ impl SharedState {
             .collect()
     }
 
-    /// Renames nodes with a duplicate name. The node that had the name `before` keeps it. Otherwise, the node keeps it that has the name in
-    /// most of the members' nodelists (`lists`).
+    /// Renames nodes with a duplicate name. The node that had the name `before` keeps it.
+    /// Otherwise, the node keeps it that has the name in most of the members' nodelists (`lists`).
     pub(crate) fn disambiguate_names(
         &mut self,
         before: &BTreeMap<NodeId, String>,

@@ -1,7 +1,7 @@
 //! Limits how many online nodes are fenced because a resource could not be stopped on them.
 //!
-//! After the second such fencing within an hour, no further node is fenced for a failed stop. It is then more likely that an agent or its
-//! storage is broken than that the nodes are.
+//! After the second such fencing within an hour, no further node is fenced for a failed stop. It is
+//! then more likely that an agent or its storage is broken than that the nodes are.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -34,7 +34,8 @@ pub struct FatalStops(Vec<Fencing>);
 impl FatalStops {
     /// Records that `node` was fenced, and that these resources could not be stopped on it.
     pub(crate) fn count(&mut self, node: &str, resources: &[&str], now: u64) {
-        // Once the limit is reached, it holds until an operator cleans up, or until every resource can be stopped.
+        // Once the limit is reached, it holds until an operator cleans up, or until every resource
+        // can be stopped.
         if !self.is_limit_reached() {
             self.forget_old(now);
             self.0.extend(resources.iter().map(|resource| Fencing {
@@ -45,13 +46,15 @@ impl FatalStops {
         }
     }
 
-    /// Forgets old fencings. Don't call this while a resource can't be stopped: another node would be fenced every hour.
+    /// Forgets old fencings. Don't call this while a resource can't be stopped: another node would
+    /// be fenced every hour.
     pub(crate) fn forget_old(&mut self, now: u64) {
         self.0
             .retain(|fencing| now.saturating_sub(fencing.at) < FORGET_AFTER_SECS);
     }
 
-    /// Forgets the fencings for a resource that was stopped or cleaned up. `None` stands for all resources.
+    /// Forgets the fencings for a resource that was stopped or cleaned up. `None` stands for all
+    /// resources.
     pub(crate) fn forget(&mut self, resource: Option<&str>) {
         let meant = resource.map(base_id);
         self.0
@@ -91,7 +94,8 @@ mod tests {
         stops.count("n2", &["db", "ip"], 10 + FORGET_AFTER_SECS);
         assert_eq!(stops.warning(), None);
         stops.count("n3", &["web"], 20 + FORGET_AFTER_SECS);
-        // Much later, a lost node is fenced. That must not reset the count, because some resource still can't be stopped.
+        // Much later, a lost node is fenced. That must not reset the count, because some resource
+        // still can't be stopped.
         stops.count("n4", &[], 20 + 3 * FORGET_AFTER_SECS);
         assert!(stops.is_limit_reached());
         let warning = stops.warning().unwrap();

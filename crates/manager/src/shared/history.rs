@@ -1,6 +1,8 @@
-//! The operation history of a resource on a node: the last outcome of each operation, as in the status section of a CIB.
+//! The operation history of a resource on a node: the last outcome of each operation, as in the
+//! status section of a CIB.
 //!
-//! The scheduler reads the state of each resource from this history, and the manager uses it to tell whether a node may hold a resource.
+//! The scheduler reads the state of each resource from this history, and the manager uses it to
+//! tell whether a node may hold a resource.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -15,8 +17,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::resource::{Agent, ExitCode, LOG_LINES_MAX, Operation, Outcome, one_line};
 
-/// The UUID that is written into transition keys where Pacemaker names the controller that made the transition. It is constant, because
-/// here all members make each transition.
+/// The UUID that is written into transition keys where Pacemaker names the controller that made the
+/// transition. It is constant, because here all members make each transition.
 pub(crate) const CONTROLLER: &str = "72696e67-7772-6967-6874-000000000000";
 
 /// Key of the digest of all parameters in [`Record::digests`].
@@ -30,7 +32,8 @@ const RESTART_DIGEST: &str = "op-restart-digest";
 /// The outcome of one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Pacemaker's `call-id`: it increases with every operation on the node, and so orders the records.
+    /// Pacemaker's `call-id`: it increases with every operation on the node, and so orders the
+    /// records.
     pub call: u32,
     /// The operation.
     pub operation: Operation,
@@ -63,7 +66,8 @@ impl Record {
         self.code = outcome.code.into();
         self.took_ms = u32::try_from(outcome.took.as_millis()).unwrap_or(u32::MAX);
         self.reason.clone_from(&outcome.reason);
-        // If an agent returns this for a stop, it found nothing running, which is the desired result.
+        // If an agent returns this for a stop, it found nothing running, which is the desired
+        // result.
         if self.operation == Operation::Stop && outcome.code == ExitCode::NotRunning {
             self.code = 0;
         }
@@ -78,7 +82,8 @@ impl Record {
         }
     }
 
-    /// Records the parameters whose change needs a restart. For a change of any other parameter, the scheduler then plans a reload.
+    /// Records the parameters whose change needs a restart. For a change of any other parameter,
+    /// the scheduler then plans a reload.
     pub(crate) fn allow_reload(
         &mut self,
         parameters: &BTreeMap<String, String>,
@@ -92,8 +97,9 @@ impl Record {
             .insert(RESTART_DIGEST.into(), digest(&kept.collect()));
     }
 
-    /// Returns true if the agent itself tried to stop the resource and failed or timed out. An agent that is missing, lacks
-    /// privileges or doesn't support the action says nothing about the machine.
+    /// Returns true if the agent itself tried to stop the resource and failed or timed out. An
+    /// agent that is missing, lacks privileges or doesn't support the action says nothing about the
+    /// machine.
     #[must_use]
     pub fn is_agent_stop_failure(&self) -> bool {
         let tried = matches!((self.status, self.code), (2, _) | (0, 1 | 8..));
@@ -168,7 +174,8 @@ pub struct History {
     derived: DerivedValues,
 }
 
-/// Cached values that follow from the records. They are cached because each plan reads the histories of all resources on all nodes.
+/// Cached values that follow from the records. They are cached because each plan reads the
+/// histories of all resources on all nodes.
 #[derive(Clone, Debug, Default)]
 struct DerivedValues {
     /// The history as in a CIB.
@@ -194,7 +201,8 @@ impl History {
         }
     }
 
-    /// The last outcomes, by the suffix that a CIB adds to the resource's id: `last_0`, `last_failure_0`, `monitor_30000`.
+    /// The last outcomes, by the suffix that a CIB adds to the resource's id: `last_0`,
+    /// `last_failure_0`, `monitor_30000`.
     #[must_use]
     pub fn records(&self) -> &BTreeMap<String, Record> {
         &self.records
@@ -211,16 +219,18 @@ impl History {
         self.records_mut().remove(slot);
     }
 
-    /// Stores an outcome under the suffix that a CIB uses for it. A failure is kept beside the last success. Notifications change nothing,
-    /// and aren't stored.
+    /// Stores an outcome under the suffix that a CIB uses for it. A failure is kept beside the last
+    /// success. Notifications change nothing, and aren't stored.
     pub(crate) fn insert(&mut self, mut record: Record) {
         let failed = record.failed();
         match record.operation {
             Operation::Notify => return,
-            // The scheduler doesn't know records of reloads. A failed reload is recorded as a failed monitor.
+            // The scheduler doesn't know records of reloads. A failed reload is recorded as a
+            // failed monitor.
             Operation::ReloadAgent if failed => record.operation = Operation::Monitor,
             Operation::ReloadAgent => {
-                // The scheduler compares the parameters of every record, also of an old probe that found the resource running.
+                // The scheduler compares the parameters of every record, also of an old probe that
+                // found the resource running.
                 let records = self.records_mut().values_mut();
                 for last in records.filter(|it| it.interval_ms == 0) {
                     last.digests.extend(record.digests.clone());
@@ -265,8 +275,8 @@ impl History {
             .retain(|slot, record| record.interval_ms == 0 || slot == "last_failure_0");
     }
 
-    /// Returns true if the resource may be held here, according to the last records. A failed operation may have had some
-    /// effect.
+    /// Returns true if the resource may be held here, according to the last records. A failed
+    /// operation may have had some effect.
     #[must_use]
     pub fn may_hold(&self) -> bool {
         use Operation::{Demote, MigrateFrom, MigrateTo, Monitor, Promote, Start, Stop};
@@ -300,8 +310,9 @@ impl History {
             .all(|record| record.operation == Operation::Monitor)
     }
 
-    /// Returns the digest of the resource's parameters if the resource certainly runs here: it was started or found here, and since then no
-    /// stop was tried and no monitor has missed it. A failed start proves nothing.
+    /// Returns the digest of the resource's parameters if the resource certainly runs here: it was
+    /// started or found here, and since then no stop was tried and no monitor has missed it. A
+    /// failed start proves nothing.
     #[must_use]
     pub fn digest_if_running(&self) -> Option<&str> {
         let mut records: Vec<_> = self.records.values().collect();
@@ -328,7 +339,8 @@ impl History {
         cached.get_or_init(|| last().is_some()).then(last).flatten()
     }
 
-    /// Returns the history as an `lrm_resource` element of a CIB. The result is cached, so `id` must be the same in every call.
+    /// Returns the history as an `lrm_resource` element of a CIB. The result is cached, so `id`
+    /// must be the same in every call.
     pub(crate) fn resource(&self, id: &str) -> Arc<HistoryResource> {
         let convert = || Arc::new(self.convert(id));
         Arc::clone(self.derived.converted.get_or_init(convert))
@@ -464,8 +476,8 @@ pub(crate) mod tests {
         for (status, code) in [(0, 1), (0, 8), (0, 137), (2, 1)] {
             assert_eq!(after_stop(status, code), Some(true), "{status} {code}");
         }
-        // The exit codes are: unimplemented, no permission, not installed and not configured. The execution statuses are: not supported,
-        // error and not installed.
+        // The exit codes are: unimplemented, no permission, not installed and not configured. The
+        // execution statuses are: not supported, error and not installed.
         for (status, code) in [(0, 3), (0, 4), (0, 5), (0, 6), (3, 3), (4, 1), (7, 5)] {
             assert_eq!(after_stop(status, code), Some(false), "{status} {code}");
         }

@@ -1,7 +1,9 @@
-//! The replicated state of the resource managers: the configuration, and the status of every node and resource.
+//! The replicated state of the resource managers: the configuration, and the status of every node
+//! and resource.
 //!
-//! Each member computes this state from the ring's ordered messages alone, so it is the same on all members. After a membership change, the
-//! module `sync` copies the newest state to the members that lack it.
+//! Each member computes this state from the ring's ordered messages alone, so it is the same on all
+//! members. After a membership change, the module `sync` copies the newest state to the members
+//! that lack it.
 
 pub(crate) mod change;
 pub(crate) mod duplicate_names;
@@ -41,9 +43,11 @@ pub struct SharedState {
     pub nodes: BTreeMap<NodeId, NodeStatus>,
     /// Resources that absent nodes may hold.
     pub possible_holders: PossibleHolders,
-    /// The longest default lease of any member. It applies unless the option `ringwright-lease` sets a length.
+    /// The longest default lease of any member. It applies unless the option `ringwright-lease`
+    /// sets a length.
     pub default_lease: Duration,
-    /// The shortest lease that the option may set. It is the longest lease that any member needs in a fast ring without acknowledgements.
+    /// The shortest lease that the option may set. It is the longest lease that any member needs in
+    /// a fast ring without acknowledgements.
     pub lease_min: Duration,
     /// The longest lease that any node has announced since all nodes were last members together.
     pub longest_announced_lease: Duration,
@@ -51,15 +55,17 @@ pub struct SharedState {
     pub now: u64,
     /// Number of the last transition.
     pub transition: u32,
-    /// Resources that a node certainly held until just now, with the digest of their parameters. A node that starts such a resource with
-    /// the same parameters is taking over from a holder whose clients are waiting, so it may skip the initial check for conflicts.
+    /// Resources that a node certainly held until just now, with the digest of their parameters. A
+    /// node that starts such a resource with the same parameters is taking over from a holder whose
+    /// clients are waiting, so it may skip the initial check for conflicts.
     pub handovers: BTreeMap<String, String>,
     /// Nodes that were fenced for resources that could not be stopped.
     pub fatal_stops: FatalStops,
-    /// The resources that have run somewhere since the cluster started. Clone instances are listed without their number.
+    /// The resources that have run somewhere since the cluster started. Clone instances are listed
+    /// without their number.
     pub ever_started: BTreeSet<String>,
-    /// For each node that is being rebooted by several devices: the member that is fencing it, and the devices that have switched off a
-    /// power supply.
+    /// For each node that is being rebooted by several devices: the member that is fencing it, and
+    /// the devices that have switched off a power supply.
     pub supplies_off: BTreeMap<NodeId, (NodeId, Vec<String>)>,
     /// Nodes that couldn't be fenced since the last change. Cleared on every membership change.
     pub unfenced: BTreeMap<NodeId, Unfenced>,
@@ -72,8 +78,8 @@ impl SharedState {
         fnv(&self.encode())
     }
 
-    /// Encodes the state for other members. Nodes that were never seen and failed fencings are left out, because each membership determines
-    /// them anew.
+    /// Encodes the state for other members. Nodes that were never seen and failed fencings are left
+    /// out, because each membership determines them anew.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let Self {
             config,
@@ -160,7 +166,8 @@ impl SharedState {
         let mut cib = self.config.cib();
         cib.attrs
             .set("have-quorum", if quorate { "1" } else { "0" });
-        // The feature set tells placement and Pacemaker's tools how the fail counts in the status are named.
+        // The feature set tells placement and Pacemaker's tools how the fail counts in the status
+        // are named.
         if version(cib.attrs.get("crm_feature_set").unwrap_or_default()) < version(FEATURE_SET) {
             cib.attrs.set("crm_feature_set", FEATURE_SET);
         }
@@ -190,8 +197,8 @@ impl SharedState {
 
     /// Returns true if this history has a failed stop that justifies fencing its node.
     ///
-    /// It doesn't for a resource that never ran or was deleted, because no other node would start that resource. Nor does it once too many
-    /// nodes have been fenced for failed stops.
+    /// It doesn't for a resource that never ran or was deleted, because no other node would start
+    /// that resource. Nor does it once too many nodes have been fenced for failed stops.
     pub(crate) fn stop_justifies_fencing(&self, resource: &str, history: &History) -> bool {
         let failed = history.failed_stop();
         failed.is_some_and(Record::is_agent_stop_failure)
@@ -230,7 +237,8 @@ impl SharedState {
         members < all && members.saturating_sub(1) * 2 <= all
     }
 
-    /// Adds to `cib` the history from before a cleanup, for the resources that haven't been probed since.
+    /// Adds to `cib` the history from before a cleanup, for the resources that haven't been probed
+    /// since.
     pub(crate) fn add_history_before_cleanup(&self, cib: &mut Cib) {
         for state in &mut cib.status.nodes {
             let id = state.attrs.id().parse().ok().map(NodeId);
@@ -272,8 +280,8 @@ impl SharedState {
         let Some(done) = &report.done else {
             return true;
         };
-        // The node sent this result before it received a cleanup, which has ended the recurring operation. Recording it would make the
-        // operation appear to be still running.
+        // The node sent this result before it received a cleanup, which has ended the recurring
+        // operation. Recording it would make the operation appear to be still running.
         if done.record.interval_ms > 0 && !node.resources.contains_key(&done.resource) {
             return false;
         }
@@ -300,14 +308,16 @@ impl SharedState {
             self.fatal_stops.forget(Some(&done.resource));
         }
         if done.record.operation == Operation::Start {
-            // Only the first start is a handover. A start after a failure must check for conflicts as usual.
+            // Only the first start is a handover. A start after a failure must check for conflicts
+            // as usual.
             self.handovers.remove(&done.resource);
         }
         done.record.failed()
     }
 
-    /// Removes a resource from the status of absent nodes, now that a member holds it. Their leases on it must have expired. Without
-    /// leases, they were fenced, or the operator has chosen to take the risk.
+    /// Removes a resource from the status of absent nodes, now that a member holds it. Their leases
+    /// on it must have expired. Without leases, they were fenced, or the operator has chosen to
+    /// take the risk.
     fn forget_former_holders(&mut self, resource: &str) {
         let has_leases = options::has_leases(&self.config);
         for node in self
@@ -343,7 +353,8 @@ impl SharedState {
         })
     }
 
-    /// Notes that a node is about to stop a resource. If the node certainly holds the resource, the next start is a handover.
+    /// Notes that a node is about to stop a resource. If the node certainly holds the resource, the
+    /// next start is a handover.
     pub(crate) fn note_handover(&mut self, node: NodeId, resource: &str) {
         let history = self
             .nodes
@@ -355,8 +366,8 @@ impl SharedState {
         }
     }
 
-    /// Records that a member has left. `held` lists the resources on which it had running actions, which it may hold besides those in its
-    /// status.
+    /// Records that a member has left. `held` lists the resources on which it had running actions,
+    /// which it may hold besides those in its status.
     pub(crate) fn on_departed<'a>(
         &mut self,
         node: NodeId,

@@ -1,4 +1,5 @@
-//! The message in which a member reports the result of an action, or a change of its attributes. All members apply it to the shared state.
+//! The message in which a member reports the result of an action, or a change of its attributes.
+//! All members apply it to the shared state.
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -1,4 +1,5 @@
-//! The status part of the shared state: for each node, whether it is a member, its transient attributes, and the history of its resources.
+//! The status part of the shared state: for each node, whether it is a member, its transient
+//! attributes, and the history of its resources.
 //!
 //! This module also tracks which absent nodes may still hold each leased resource.
 
@@ -29,10 +30,12 @@ pub enum Presence {
     Unseen,
 }
 
-/// The first character of the name of a private attribute. All members know such an attribute, but it doesn't appear in the CIB.
+/// The first character of the name of a private attribute. All members know such an attribute, but
+/// it doesn't appear in the CIB.
 pub const PRIVATE: char = '\u{1}';
 
-/// Known state of a node. Only the node itself reports on its resources; other members keep its last report.
+/// Known state of a node. Only the node itself reports on its resources; other members keep its
+/// last report.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeStatus {
     /// The node's name in the CIB.
@@ -41,19 +44,21 @@ pub struct NodeStatus {
     pub feature: u32,
     /// Membership status.
     pub presence: Presence,
-    /// The reset delay that the node has announced: this long after its last evidence of quorum, its watchdog has reset it, unless it runs
-    /// no service by then.
+    /// The reset delay that the node has announced: this long after its last evidence of quorum,
+    /// its watchdog has reset it, unless it runs no service by then.
     pub watchdog: Option<Duration>,
     /// True if the node was asked to let its watchdog reset it.
     pub is_resetting: bool,
-    /// The addresses that the node may hold without a lease. They stay on its host if the node is lost.
+    /// The addresses that the node may hold without a lease. They stay on its host if the node is
+    /// lost.
     pub unleased: BTreeSet<String>,
-    /// Attributes that last until the node leaves: `fail-count-ClusterIP#monitor_30000`, `shutdown`.
+    /// Attributes that last until the node leaves: `fail-count-ClusterIP#monitor_30000`,
+    /// `shutdown`.
     pub attributes: BTreeMap<String, String>,
     /// History of each resource.
     pub resources: BTreeMap<String, History>,
-    /// The history of running resources from before a cleanup, kept for display until they are probed again. It is never sent to other
-    /// members.
+    /// The history of running resources from before a cleanup, kept for display until they are
+    /// probed again. It is never sent to other members.
     #[serde(skip)]
     pub history_before_cleanup: BTreeMap<String, History>,
 }
@@ -116,7 +121,8 @@ impl NodeStatus {
         self.clear_failures(resource);
     }
 
-    /// Clears results of missing agents if the resource has another agent now, so that it is probed again.
+    /// Clears results of missing agents if the resource has another agent now, so that it is probed
+    /// again.
     pub(crate) fn forget_missing_agents(&mut self, config: &StoredCib) {
         self.resources.retain(|id, history| {
             let last = history.records().get("last_0");
@@ -163,7 +169,8 @@ impl NodeStatus {
         }
     }
 
-    /// Returns the public transient attributes as a CIB's attribute set, or `None` if there are none.
+    /// Returns the public transient attributes as a CIB's attribute set, or `None` if there are
+    /// none.
     fn transient(&self, id: NodeId) -> Option<NvSet> {
         let shown =
             |(name, value): &(&String, &String)| !value.is_empty() && !name.starts_with(PRIVATE);
@@ -191,8 +198,8 @@ impl NodeStatus {
     }
 }
 
-/// Returns true if `id` is the resource or one of its clone instances, like `ping:0` of `ping`. Without a resource, every id
-/// matches.
+/// Returns true if `id` is the resource or one of its clone instances, like `ping:0` of `ping`.
+/// Without a resource, every id matches.
 fn is_meant(id: &str, resource: Option<&str>) -> bool {
     resource.is_none_or(|meant| {
         id.strip_prefix(meant)
@@ -203,10 +210,12 @@ fn is_meant(id: &str, resource: Option<&str>) -> bool {
 /// Which leased resources the nodes outside the membership may still hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PossibleHolders {
-    /// If this is `Some`, any absent node may hold any resource except the listed resources. The members can't know more, because a node
-    /// that disappeared may have received a last message that no member received.
+    /// If this is `Some`, any absent node may hold any resource except the listed resources. The
+    /// members can't know more, because a node that disappeared may have received a last message
+    /// that no member received.
     pub all_except: Option<BTreeSet<String>>,
-    /// Resources that nodes held when they disappeared or were restarted, until they report otherwise.
+    /// Resources that nodes held when they disappeared or were restarted, until they report
+    /// otherwise.
     pub held: BTreeMap<String, BTreeSet<NodeId>>,
 }
 

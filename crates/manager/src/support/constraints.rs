@@ -1,4 +1,5 @@
-//! Checks constraints for unknown attributes, which make a configuration invalid, and for having no effect, which only causes a warning.
+//! Checks constraints for unknown attributes, which make a configuration invalid, and for having no
+//! effect, which only causes a warning.
 
 use alloc::format;
 use alloc::string::{String, ToString};

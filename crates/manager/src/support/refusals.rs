@@ -1,7 +1,7 @@
 //! Finds the settings that this manager doesn't support.
 //!
-//! A new configuration with such a setting is refused. If such a configuration is already in force, only the affected resource is left
-//! unmanaged, and the rest of the cluster keeps working.
+//! A new configuration with such a setting is refused. If such a configuration is already in force,
+//! only the affected resource is left unmanaged, and the rest of the cluster keeps working.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -22,14 +22,16 @@ use crate::config::primitives::PrimitiveInfo;
 use crate::config::stored_cib::StoredCib;
 use crate::resource::{Agent, Class};
 
-/// Why software on top of the kernel's distributed lock manager doesn't work with ringwright's resource manager.
+/// Why software on top of the kernel's distributed lock manager doesn't work with ringwright's
+/// resource manager.
 const USES_DLM: &str = "it uses DLM, whose fencing needs Pacemaker";
 
 /// What to do about software that needs Pacemaker.
 const RUN_PACEMAKER: &str =
     "run Pacemaker on ringwright's ring instead: `systemctl start pacemaker` on every node";
 
-/// Returns the resources that can't be run as configured, with the reason. They are left as they are.
+/// Returns the resources that can't be run as configured, with the reason. They are left as they
+/// are.
 pub(crate) fn unrunnable(config: &StoredCib) -> BTreeMap<String, String> {
     let cib = config.document();
     let bundles = cib.resources.iter().filter_map(|resource| match resource {
@@ -64,7 +66,8 @@ pub(crate) fn unrunnable(config: &StoredCib) -> BTreeMap<String, String> {
     unrunnable
 }
 
-/// Finds clones of addresses, with the reason why they can't run. Only one host may answer for an address.
+/// Finds clones of addresses, with the reason why they can't run. Only one host may answer for an
+/// address.
 fn cloned_address(cib: &Cib) -> impl Fn(&Resource) -> Option<(String, String)> {
     move |resource| {
         let Resource::Clone(clone) = resource else {
@@ -107,7 +110,8 @@ fn cannot_run(agent: &Agent, info: &PrimitiveInfo) -> Option<String> {
     Some(why.to_string())
 }
 
-/// Returns how the software behind an agent depends on Pacemaker's daemons for its own fencing, if it does.
+/// Returns how the software behind an agent depends on Pacemaker's daemons for its own fencing, if
+/// it does.
 fn fencing_by_pacemaker(agent: &Agent) -> Option<&'static str> {
     match (agent.class, agent.kind.as_str()) {
         (Class::Ocf, "drbd") => Some("DRBD's fencing handler needs Pacemaker"),
@@ -120,8 +124,9 @@ fn fencing_by_pacemaker(agent: &Agent) -> Option<&'static str> {
     }
 }
 
-/// Warns of file systems and volume groups whose parameters ask for DLM's locks. They aren't refused: their lock manager runs outside
-/// the cluster's resources, where it may have its own fence devices.
+/// Warns of file systems and volume groups whose parameters ask for DLM's locks. They aren't
+/// refused: their lock manager runs outside the cluster's resources, where it may have its own
+/// fence devices.
 fn dlm_users(cib: &Cib) -> impl Iterator<Item = String> {
     primitives(cib).into_iter().filter_map(|(primitive, _)| {
         let (name, shared) = match agent(cib, primitive).ok()?.kind.as_str() {
@@ -146,7 +151,8 @@ pub(crate) fn refusals(config: &StoredCib) -> Vec<String> {
     let options = pairs.filter_map(|pair| {
         let (name, value) = (pair.get("name")?, pair.get("value")?);
         match check_option(name, value) {
-            // Other invalid values aren't refused, because an operator may have forced them. The option's default applies instead.
+            // Other invalid values aren't refused, because an operator may have forced them. The
+            // option's default applies instead.
             Err(error) if name == LEASE || matches!(error, OptionError::Unsupported(_)) => {
                 Some(format!("{name}={value}: {error}"))
             }
@@ -244,7 +250,8 @@ pub(crate) fn warnings(config: &StoredCib) -> Vec<String> {
     warnings
 }
 
-/// Describes operations with `on-fail=fence`. An online node gets the chance to stop the resource first.
+/// Describes operations with `on-fail=fence`. An online node gets the chance to stop the resource
+/// first.
 fn deferred_fencing(cib: &Cib) -> Vec<String> {
     let mut descriptions = Vec::new();
     for (primitive, _) in primitives(cib) {

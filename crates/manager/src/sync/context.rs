@@ -1,4 +1,5 @@
-//! The [`Context`], which every part of the manager reads: this node's id, the time, the ring, and the membership of the managers' group.
+//! The [`Context`], which every part of the manager reads: this node's id, the time, the ring, and
+//! the membership of the managers' group.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -53,7 +54,8 @@ pub(crate) struct ListedNodes {
 }
 
 impl Context {
-    /// Members of the group, ascending: nodes that run ringwright. Empty before the first membership.
+    /// Members of the group, ascending: nodes that run ringwright. Empty before the first
+    /// membership.
     pub(crate) fn members(&self) -> &[NodeId] {
         self.view.as_ref().map_or(&[], |view| &view.id.members)
     }
@@ -68,17 +70,20 @@ impl Context {
         self.view.as_ref().is_some_and(View::is_quorate)
     }
 
-    /// Returns the member that tools show as the DC (designated controller), which is the member with the lowest id.
+    /// Returns the member that tools show as the DC (designated controller), which is the member
+    /// with the lowest id.
     pub(crate) fn dc(&self) -> Option<NodeId> {
         self.members().first().copied()
     }
 
-    /// Returns true if a node is online, which means that it is on the ring or in the managers' group.
+    /// Returns true if a node is online, which means that it is on the ring or in the managers'
+    /// group.
     pub(crate) fn is_online(&self, node: NodeId) -> bool {
         self.ring.members.contains(&node) || self.members().contains(&node)
     }
 
-    /// Returns true if this member has sent its `Hello` in the current membership. Other members ignore what it sends before that.
+    /// Returns true if this member has sent its `Hello` in the current membership. Other members
+    /// ignore what it sends before that.
     pub(crate) fn has_sent_hello(&self) -> bool {
         let view = self.view.as_ref();
         view.is_some_and(View::has_sent_hello)
@@ -101,8 +106,8 @@ impl Context {
         Instant::ZERO + Duration::from_secs(seconds.saturating_sub(self.clock.unix_at_zero))
     }
 
-    /// Returns true if this partition accepts the change. Without quorum, agents can still set attributes of members, because each member
-    /// includes its attributes in its next `Hello`.
+    /// Returns true if this partition accepts the change. Without quorum, agents can still set
+    /// attributes of members, because each member includes its attributes in its next `Hello`.
     pub(crate) fn accepts_change(&self, shared: &SharedState, change: &Change) -> bool {
         let Change::Attribute { node, .. } = change else {
             return self.is_quorate();
@@ -111,8 +116,8 @@ impl Context {
         self.is_quorate() || id.is_some_and(|id| self.members().contains(&id))
     }
 
-    /// Returns true if quorum may be about to arrive, so that changes should wait instead of being refused. Between distant sites, a new
-    /// ring takes seconds to count its votes.
+    /// Returns true if quorum may be about to arrive, so that changes should wait instead of being
+    /// refused. Between distant sites, a new ring takes seconds to count its votes.
     pub(crate) fn defers_changes(&self) -> bool {
         !self.ring.synchronised || self.ring.newcomers.defers_changes()
     }
@@ -134,8 +139,8 @@ impl Context {
         }
     }
 
-    /// Marks this member's `Hello` as sent, and returns the view to send it in. Returns `None` if it was sent already, or if this member
-    /// doesn't know yet whether it is quorate.
+    /// Marks this member's `Hello` as sent, and returns the view to send it in. Returns `None` if
+    /// it was sent already, or if this member doesn't know yet whether it is quorate.
     pub(crate) fn begin_hello(&mut self) -> Option<ViewId> {
         let knows = self.ring.synchronised && !self.ring.newcomers.withholds_quorum();
         let view = self
@@ -146,7 +151,8 @@ impl Context {
         Some(view.id.clone())
     }
 
-    /// Forgets an action from an earlier membership, which has ended. Returns false if it is unknown.
+    /// Forgets an action from an earlier membership, which has ended. Returns false if it is
+    /// unknown.
     pub(crate) fn end_in_flight(&mut self, node: NodeId, attempt: u64) -> bool {
         let view = self.view.as_mut();
         view.is_some_and(|view| view.in_flight.remove(&(node, attempt)).is_some())

@@ -1,7 +1,7 @@
 //! The exchange that brings all members to the same state after a membership change.
 //!
-//! Each join or leave creates a new [`View`]. In it, every member sends a `Hello`, and the member with the newest state then sends that
-//! state to the others. After that, the view is *settled*.
+//! Each join or leave creates a new [`View`]. In it, every member sends a `Hello`, and the member
+//! with the newest state then sends that state to the others. After that, the view is *settled*.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::string::{String, ToString};
@@ -27,11 +27,13 @@ pub(crate) struct View {
     pub(super) has_sent_hello: bool,
     /// The `Hello` of each member, as far as they have arrived.
     pub(crate) hellos: BTreeMap<NodeId, Hello>,
-    /// The member whose state all members adopt. It is chosen once all `Hello` messages have arrived.
+    /// The member whose state all members adopt. It is chosen once all `Hello` messages have
+    /// arrived.
     state_source: Option<NodeId>,
     /// True once all members have the same state.
     pub(crate) settled: bool,
-    /// Messages that arrived after their sender's `Hello`, but before the members had settled. They are handled afterwards.
+    /// Messages that arrived after their sender's `Hello`, but before the members had settled. They
+    /// are handled afterwards.
     pub(crate) deferred: VecDeque<(NodeId, Message)>,
     /// Whether each member has reported that it is quorate.
     pub(crate) quorate: BTreeMap<NodeId, bool>,
@@ -85,7 +87,8 @@ impl View {
         members.all(|node| self.has_stored(*node, mark))
     }
 
-    /// Returns true if `node` has stored the configuration with this term and these epochs, or a later configuration.
+    /// Returns true if `node` has stored the configuration with this term and these epochs, or a
+    /// later configuration.
     pub(crate) fn has_stored(&self, node: NodeId, mark: (u64, (u64, u64))) -> bool {
         self.stored.get(&node).is_some_and(|stored| *stored >= mark)
     }
@@ -119,7 +122,8 @@ impl View {
             Message::Hello(_) | Message::Snapshot { .. } => Received::Nothing,
             message if self.settled => Received::Settled(message),
             Message::Change { id, .. } => Received::EarlyChange(id),
-            // A message that comes before its sender's `Hello` is dropped, because the `Hello` includes its effect.
+            // A message that comes before its sender's `Hello` is dropped, because the `Hello`
+            // includes its effect.
             message if self.hellos.contains_key(&from) && self.deferred.len() < DEFERRED_MAX => {
                 self.deferred.push_back((from, message));
                 Received::Nothing
@@ -128,7 +132,8 @@ impl View {
         }
     }
 
-    /// Picks the member with the newest state. Returns that member, and true if all members have its state already.
+    /// Picks the member with the newest state. Returns that member, and true if all members have
+    /// its state already.
     pub(crate) fn choose_state_source(&mut self) -> Option<(NodeId, bool)> {
         let history = winning_cluster_id(&self.hellos);
         let rank = |hello: &Hello| (hello.cluster_id == history, rank(hello));
@@ -152,7 +157,8 @@ impl View {
         let mut held: BTreeSet<String> = BTreeSet::new();
         let at_work = self.in_flight.iter().filter(|((at, _), _)| *at == node);
         held.extend(at_work.filter_map(|(_, begun)| resource(begun)));
-        // If the membership never settled, the node's `Hello` is more recent than its status in the shared state.
+        // If the membership never settled, the node's `Hello` is more recent than its status in the
+        // shared state.
         if let Some(hello) = self.hellos.get(&node).filter(|_| !self.settled) {
             held.extend(hello.own.possibly_held().map(ToString::to_string));
             held.extend(hello.in_flight.values().filter_map(resource));
@@ -160,8 +166,8 @@ impl View {
         held
     }
 
-    /// Takes each member's status, quorum and running actions from its `Hello`. `unleased_of` returns the resources that a member may hold
-    /// without a lease.
+    /// Takes each member's status, quorum and running actions from its `Hello`. `unleased_of`
+    /// returns the resources that a member may hold without a lease.
     pub(crate) fn merge_hellos(
         &mut self,
         shared: &mut SharedState,
@@ -197,8 +203,8 @@ impl View {
             .map(|(node, _)| *node)
     }
 
-    /// Adds a status for each node in the members' nodelists that no member has ever seen. Nodes that are on the ring without a manager are
-    /// left out, because they run no resources.
+    /// Adds a status for each node in the members' nodelists that no member has ever seen. Nodes
+    /// that are on the ring without a manager are left out, because they run no resources.
     pub(crate) fn list_unseen(&self, shared: &mut SharedState, on_ring: &[NodeId]) {
         let nodes = &mut shared.nodes;
         nodes.retain(|_, status| status.presence != Presence::Unseen);
@@ -212,8 +218,9 @@ impl View {
         }
     }
 
-    /// Returns the members that kept running although a device reported them as fenced, and the members whose process was restarted. A
-    /// restarted process is recognised by not having had a quorate ring yet.
+    /// Returns the members that kept running although a device reported them as fenced, and the
+    /// members whose process was restarted. A restarted process is recognised by not having had a
+    /// quorate ring yet.
     pub(crate) fn survivors_and_restarted(
         &self,
         shared: &SharedState,
@@ -221,7 +228,8 @@ impl View {
         let nodes = &shared.nodes;
         let was_fenced = |node: &NodeId| {
             let status = nodes.get(node);
-            // A host that is fenced by its watchdog isn't reset if it stops its services in time, so its return is normal.
+            // A host that is fenced by its watchdog isn't reset if it stops its services in time,
+            // so its return is normal.
             status.is_some_and(|status| {
                 status.presence == Presence::Fenced && status.watchdog.is_none()
             })
@@ -253,8 +261,8 @@ pub(crate) enum Received {
     Nothing,
 }
 
-/// Returns the key by which the members' states are ordered from oldest to newest: the term, the epochs, the last quorate ring, and the
-/// number of status changes.
+/// Returns the key by which the members' states are ordered from oldest to newest: the term, the
+/// epochs, the last quorate ring, and the number of status changes.
 fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     let [admin_epoch, epoch, num_updates] = hello.version;
     (
@@ -266,8 +274,9 @@ fn rank(hello: &Hello) -> (u64, [u64; 2], u64, u64, u64) {
     )
 }
 
-/// Returns the id of the cluster whose configuration wins if members come from different clusters: the cluster with the most members, then
-/// a cluster that has been running, then the cluster with the higher id.
+/// Returns the id of the cluster whose configuration wins if members come from different clusters:
+/// the cluster with the most members, then a cluster that has been running, then the cluster with
+/// the higher id.
 fn winning_cluster_id(hellos: &BTreeMap<NodeId, Hello>) -> u64 {
     let support = |history: &u64| {
         let members = || hellos.values().filter(|hello| hello.cluster_id == *history);

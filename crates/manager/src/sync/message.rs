@@ -1,4 +1,5 @@
-//! The messages that managers send to each other through their process group, and how large messages are split into parts for the ring.
+//! The messages that managers send to each other through their process group, and how large
+//! messages are split into parts for the ring.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,8 @@ use crate::shared::report::Report;
 use crate::shared::status::NodeStatus;
 use crate::{NodeId, RingId, codec};
 
-/// The version of the managers' protocol. Members with a lower version than the highest in the group get no resources.
+/// The version of the managers' protocol. Members with a lower version than the highest in the
+/// group get no resources.
 pub const PROTOCOL_VERSION: u32 = 3;
 
 /// The name of the managers' process group.
@@ -32,7 +34,8 @@ const MORE: u8 = 1;
 /// Maximum length of a reassembled message, in bytes.
 const WHOLE_MAX: usize = 64 << 20;
 
-/// A membership of the group, as seen by one of its members. Messages from another membership are ignored.
+/// A membership of the group, as seen by one of its members. Messages from another membership are
+/// ignored.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ViewId {
     /// The ring on which the membership began.
@@ -44,21 +47,24 @@ pub(crate) struct ViewId {
 /// An action in progress: the resource and the operation. `None` for a fencing.
 pub(crate) type InFlight = Option<(String, Operation)>;
 
-/// A node's announcement of how it holds addresses. The other members rely on it once the node is lost.
+/// A node's announcement of how it holds addresses. The other members rely on it once the node is
+/// lost.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct LeasePolicy {
     /// The upper limit for the node's default leases. It applies if `length` is unknown.
     pub(crate) limit: Duration,
-    /// No lease of the node ends later than this after its evidence of quorum, until the node announces otherwise. It is `None` while
-    /// leases of an earlier process may be longer.
+    /// No lease of the node ends later than this after its evidence of quorum, until the node
+    /// announces otherwise. It is `None` while leases of an earlier process may be longer.
     pub(crate) length: Option<Duration>,
-    /// False if this process holds no lease. It then takes no lease until it has announced `true` here.
+    /// False if this process holds no lease. It then takes no lease until it has announced `true`
+    /// here.
     pub(crate) holds: bool,
     /// The addresses that the node may hold without a lease.
     pub(crate) unleased: BTreeSet<String>,
 }
 
-/// The first message of each member in a new membership. It describes the member's state, so that all members can find the newest state.
+/// The first message of each member in a new membership. It describes the member's state, so that
+/// all members can find the newest state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
     /// The membership that this message belongs to.
@@ -95,7 +101,8 @@ pub(crate) struct Hello {
     pub(crate) jobs: u32,
     /// The names of all nodes in the member's nodelist.
     pub(crate) listed: BTreeMap<NodeId, String>,
-    /// The nodes to which the member has given evidence of quorum that other members can't know about, each with how long ago that was.
+    /// The nodes to which the member has given evidence of quorum that other members can't know
+    /// about, each with how long ago that was.
     pub(crate) support: Vec<(NodeId, Duration)>,
     /// The member's ring, and what the member knows about the nodes outside that ring.
     pub(crate) absences: (RingId, Vec<Absence>),
@@ -133,7 +140,8 @@ pub(crate) enum Message {
     },
     /// The result of an action on the sender, or a change of its attributes.
     Report(Report),
-    /// The DC announces that a step's result hasn't been reported in time, so that the step counts as failed.
+    /// The DC announces that a step's result hasn't been reported in time, so that the step counts
+    /// as failed.
     Overdue {
         /// The transition number and the step number.
         step: (u32, u32),
@@ -184,7 +192,8 @@ pub(crate) enum Message {
 }
 
 impl Message {
-    /// Encodes the message. The protocol version comes first, so that a receiver that can't decode the rest knows why.
+    /// Encodes the message. The protocol version comes first, so that a receiver that can't decode
+    /// the rest knows why.
     pub(crate) fn encode(&self) -> Vec<u8> {
         codec::encode(&(PROTOCOL_VERSION, self))
     }
@@ -199,7 +208,8 @@ impl Message {
         (variant == 0).then_some(feature)
     }
 
-    /// Splits the message for the ring. The first byte of each part holds the flags `FIRST` and `MORE`.
+    /// Splits the message for the ring. The first byte of each part holds the flags `FIRST` and
+    /// `MORE`.
     pub(crate) fn parts(&self) -> impl Iterator<Item = Bytes> {
         let whole = self.encode();
         let count = whole.len().div_ceil(PART_MAX).max(1);
@@ -380,7 +390,8 @@ mod tests {
         }
     }
 
-    /// If these bytes change, nodes that run the previous release no longer understand this release.
+    /// If these bytes change, nodes that run the previous release no longer understand this
+    /// release.
     #[test]
     fn messages_have_the_recorded_bytes() {
         let lines = messages()

@@ -1,19 +1,20 @@
 //! Gives nodes that have just joined the ring the time to join the managers' group too.
 //!
-//! A node that starts has a vote before its manager is a member. So at first it looks like a corosync node, which stores no configuration
-//! and runs no resources. Without this wait, the members would put their old configuration in force, and start services that still run on
-//! the new node. So during the wait they don't become quorate, and start no service.
+//! A node that starts has a vote before its manager is a member. So at first it looks like a
+//! corosync node, which stores no configuration and runs no resources. Without this wait, the
+//! members would put their old configuration in force, and start services that still run on the new
+//! node. So during the wait they don't become quorate, and start no service.
 //!
-//! A member also delays its `Hello` while it waits for quorum. Another member may be quorate already, and would stop its resources if it
-//! saw a member without quorum.
+//! A member also delays its `Hello` while it waits for quorum. Another member may be quorate
+//! already, and would stop its resources if it saw a member without quorum.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
 
 use crate::{Instant, NodeId};
 
-/// How long to wait for a newcomer's manager, which normally joins at its node's next visit of the token. After the wait, the node counts
-/// as a node without a manager.
+/// How long to wait for a newcomer's manager, which normally joins at its node's next visit of the
+/// token. After the wait, the node counts as a node without a manager.
 const WAIT: Duration = Duration::from_secs(1);
 /// The wait is extended by this many times the ring's measured delay.
 const DELAYS: u32 = 4;
@@ -30,7 +31,8 @@ pub(crate) struct Newcomers {
     delay: Duration,
     /// True while the ring is quorate and the manager isn't yet.
     withholds_quorum: bool,
-    /// Changes aren't refused for lack of quorum before this time, by which all members have reported whether they are quorate.
+    /// Changes aren't refused for lack of quorum before this time, by which all members have
+    /// reported whether they are quorate.
     defers_until: Option<Instant>,
 }
 

@@ -1,5 +1,5 @@
-//! The manager's two outgoing queues: messages that wait for the ring, and outputs that wait for the caller. Every part of the manager acts
-//! through them.
+//! The manager's two outgoing queues: messages that wait for the ring, and outputs that wait for
+//! the caller. Every part of the manager acts through them.
 
 use alloc::collections::VecDeque;
 

@@ -1,6 +1,7 @@
 //! Tracks the changes that clients on this node have requested, until each is answered.
 //!
-//! A change that is lost in a membership change is sent again, or fails with an error that says whether it may have been applied.
+//! A change that is lost in a membership change is sent again, or fails with an error that says
+//! whether it may have been applied.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -32,7 +33,8 @@ pub(crate) enum ChangeProgress {
     Queued,
     /// Accepted by the ring, not yet delivered.
     Sent,
-    /// The change has to be sent again later: it was delivered before the members had settled, or they are about to gain quorum.
+    /// The change has to be sent again later: it was delivered before the members had settled, or
+    /// they are about to gain quorum.
     ToResend,
     /// The change was applied, but not all members have stored it yet.
     Applied {
@@ -72,7 +74,8 @@ impl Callers {
         }
     }
 
-    /// Drops messages that the ring hasn't accepted, since they have no effect in another membership.
+    /// Drops messages that the ring hasn't accepted, since they have no effect in another
+    /// membership.
     pub(crate) fn clear_outbox(&mut self, out: &mut Effects) {
         out.outbox = Outbox::default();
         for asked in self.pending.values_mut() {
@@ -82,7 +85,8 @@ impl Callers {
         }
     }
 
-    /// Sends the changes that are due to be sent again, or refuses them if the partition has no quorum and expects none.
+    /// Sends the changes that are due to be sent again, or refuses them if the partition has no
+    /// quorum and expects none.
     pub(crate) fn resend_changes(&mut self, cx: &Context, shared: &SharedState, out: &mut Effects) {
         let is_again = |progress: &ChangeProgress| *progress == ChangeProgress::ToResend;
         let again = self
@@ -102,7 +106,8 @@ impl Callers {
         }
     }
 
-    /// Fails the changes that were applied here but not stored by all members, because another partition's state may replace them.
+    /// Fails the changes that were applied here but not stored by all members, because another
+    /// partition's state may replace them.
     pub(crate) fn fail_lost_changes(&mut self, out: &mut Effects) {
         let is_made =
             |progress: &ChangeProgress| matches!(progress, ChangeProgress::Applied { .. });

@@ -1,5 +1,5 @@
-//! What the manager knows about the Totem ring on which its process group runs. The ring may have more nodes than the group, such as nodes
-//! that run corosync.
+//! What the manager knows about the Totem ring on which its process group runs. The ring may have
+//! more nodes than the group, such as nodes that run corosync.
 
 use alloc::vec::Vec;
 
@@ -12,15 +12,18 @@ use crate::{Instant, NodeId, RingId};
 pub(crate) struct RingState {
     /// The id of the installed ring.
     pub(crate) id: RingId,
-    /// When the ring was installed. While this node is alone, this is the time of the first ring on which it was alone.
+    /// When the ring was installed. While this node is alone, this is the time of the first ring on
+    /// which it was alone.
     pub(crate) since: Instant,
     /// All nodes on the ring.
     pub(crate) members: Vec<NodeId>,
-    /// True once the ring's services have been synchronised. False again once a manager has left, as its node is about to end this ring.
+    /// True once the ring's services have been synchronised. False again once a manager has left,
+    /// as its node is about to end this ring.
     pub(crate) synchronised: bool,
     /// True if the ring is quorate, and the wait for newcomers is over.
     pub(crate) quorate: bool,
-    /// The nodes that joined with this ring. A joining node without a manager may come from a ring with other holders of resources.
+    /// The nodes that joined with this ring. A joining node without a manager may come from a ring
+    /// with other holders of resources.
     pub(crate) joined: Vec<NodeId>,
     /// The wait for the managers of nodes that have just joined.
     pub(crate) newcomers: Newcomers,

@@ -49,7 +49,8 @@ impl Storage {
         self.durable == self.storing
     }
 
-    /// Stores the configuration if it has changed, and reports it to the other members once it is on disk.
+    /// Stores the configuration if it has changed, and reports it to the other members once it is
+    /// on disk.
     pub(crate) fn store_config(&mut self, cx: &Context, shared: &SharedState, out: &mut Effects) {
         let mark = shared.config.mark();
         if self.storing != mark {
@@ -87,7 +88,8 @@ impl Storage {
         }
     }
 
-    /// Returns a warning that names the members that haven't stored the configuration after several seconds.
+    /// Returns a warning that names the members that haven't stored the configuration after several
+    /// seconds.
     pub(crate) fn warning(&self, cx: &Context, shared: &SharedState) -> Option<String> {
         let config = &shared.config;
         let late = cx.is_quorate() && cx.now >= self.since + STORE_WARNING_DELAY;
@@ -119,7 +121,8 @@ impl Callers {
         }
     }
 
-    /// Changes that were applied but not answered yet, with their term and version, and when they were applied.
+    /// Changes that were applied but not answered yet, with their term and version, and when they
+    /// were applied.
     fn applied(&self) -> impl Iterator<Item = (u64, u64, CibVersion, Instant)> + '_ {
         let asked = self.pending.iter();
         asked.filter_map(|(id, asked)| match asked.progress {
@@ -133,7 +136,8 @@ impl Callers {
         self.applied().map(|(.., at)| at + STORE_TIMEOUT).min()
     }
 
-    /// Answers callers that have waited too long, naming the members that are late. A disk may be full.
+    /// Answers callers that have waited too long, naming the members that are late. A disk may be
+    /// full.
     pub(crate) fn answer_late_stores(&mut self, cx: &Context, out: &mut Effects) {
         let late = self
             .applied()

@@ -1,5 +1,5 @@
-//! The program's calls that are waiting for one replica, with their deadlines. A call that reaches its deadline is answered with an error
-//! that says whether it may still take effect.
+//! The program's calls that are waiting for one replica, with their deadlines. A call that reaches
+//! its deadline is answered with an error that says whether it may still take effect.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -13,7 +13,8 @@ use super::io::{Outcome, Report};
 /// A longer timeout is as good as none, and might overflow a clock.
 pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(1 << 20);
 
-/// An operator's call that forces a replica to continue with fewer voters, although no majority is left.
+/// An operator's call that forces a replica to continue with fewer voters, although no majority is
+/// left.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ForceCall {
@@ -27,11 +28,13 @@ pub(super) struct ForceCall {
     pub(super) shut_out: BTreeSet<u32>,
     /// The epoch at the time of the call.
     pub(super) epoch: u64,
-    /// For the registry: the number of the command that tells it of the new voters, once that is issued.
+    /// For the registry: the number of the command that tells it of the new voters, once that is
+    /// issued.
     pub(super) command: Option<u64>,
 }
 
-/// The waiting calls of one replica. All calls have the same timeout, so each queue is in the order of its deadlines.
+/// The waiting calls of one replica. All calls have the same timeout, so each queue is in the order
+/// of its deadlines.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Calls {
@@ -41,7 +44,8 @@ pub(super) struct Calls {
     pub(super) commands: VecDeque<(RangeInclusive<u64>, Duration)>,
     /// The numbers of the linearizable reads, with their deadlines.
     pub(super) reads: VecDeque<(u64, Duration)>,
-    /// The number of the last read that was passed to the replica. Later reads wait until this node's fencing tokens are committed.
+    /// The number of the last read that was passed to the replica. Later reads wait until this
+    /// node's fencing tokens are committed.
     pub(super) started_read: u64,
     /// The numbers of the stale reads, with their deadlines.
     pub(super) peeks: VecDeque<(u64, Duration)>,

@@ -1,5 +1,6 @@
-//! This process's part in the embedded cluster. It applies the registry's commands, tells the registry what the program wants to own, and
-//! passes lease datagrams and won items between the [`Member`] and the caller.
+//! This process's part in the embedded cluster. It applies the registry's commands, tells the
+//! registry what the program wants to own, and passes lease datagrams and won items between the
+//! [`Member`] and the caller.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -18,14 +19,17 @@ use super::instance::{Fences, Outbox, ReplicaInstance};
 use super::io::{ClusterInput, Output, ReplicaId, Start, View};
 use crate::direct::Topic;
 
-/// The number of times that a program says that it is alive within its [timeout](Start::hang_timeout).
+/// The number of times that a program says that it is alive within its
+/// [timeout](Start::hang_timeout).
 pub const HEARTBEATS: u32 = 4;
-/// A leaving node waits this long for the registry to record that it is leaving. If that fails, the other nodes wait for its lease to end.
+/// A leaving node waits this long for the registry to record that it is leaving. If that fails, the
+/// other nodes wait for its lease to end.
 const LEAVE_TIME: Duration = Duration::from_secs(2);
-/// An empty node that an existing cluster has pinged waits this long for a ring with that cluster, before it may found a cluster of its
-/// own.
+/// An empty node that an existing cluster has pinged waits this long for a ring with that cluster,
+/// before it may found a cluster of its own.
 const CALL_TIME: Duration = Duration::from_secs(30);
-/// A majority waits this long for the other voters that run to open a new replica too. One of them may have a backup to restore.
+/// A majority waits this long for the other voters that run to open a new replica too. One of them
+/// may have a backup to restore.
 const CREATION_GRACE: Duration = Duration::from_secs(2);
 
 /// The registry as the state of its replica.
@@ -47,7 +51,8 @@ fn encode(command: &Command) -> Vec<u8> {
     postcard::to_allocvec(command).expect("serialization to a vector never fails")
 }
 
-/// Issues the command that gives the registry the new voters, for each forcing call that `is_due` selects and that has no such command yet.
+/// Issues the command that gives the registry the new voters, for each forcing call that `is_due`
+/// selects and that has no such command yet.
 pub(super) fn tell_forced_voters(
     registry: &mut ReplicaInstance,
     is_due: impl Fn(&ForceCall) -> bool,
@@ -214,7 +219,8 @@ impl ClusterProcess {
         }
     }
 
-    /// Returns when the program counts as hung without another heartbeat; `None` if it already counts as hung.
+    /// Returns when the program counts as hung without another heartbeat; `None` if it already
+    /// counts as hung.
     fn hangs_at(&self) -> Option<Duration> {
         (!self.member.is_hung()).then_some(self.hang_deadline)
     }
@@ -230,7 +236,8 @@ impl ClusterProcess {
         Some(())
     }
 
-    /// Handles the deadlines that have passed. Returns true if the replicas that wait for their creation have to be checked again.
+    /// Handles the deadlines that have passed. Returns true if the replicas that wait for their
+    /// creation have to be checked again.
     pub(super) fn on_timeout(&mut self, now: Duration, outbox: &mut Outbox) -> bool {
         if self.hangs_at().is_some_and(|at| at <= now) {
             self.set_hung(true, outbox);
@@ -264,7 +271,8 @@ impl ClusterProcess {
         outbox.outputs.push_back(Output::View(Box::new(self.view)));
     }
 
-    /// Updates the caller's view of the cluster from the registry's replica. Returns true if the view has changed.
+    /// Updates the caller's view of the cluster from the registry's replica. Returns true if the
+    /// view has changed.
     pub(super) fn update_view(
         &mut self,
         now: Duration,
@@ -357,7 +365,8 @@ impl ClusterProcess {
         );
     }
 
-    /// Queues the change that the record of one of the program's replicas needs. Returns true if the cluster has something new to do.
+    /// Queues the change that the record of one of the program's replicas needs. Returns true if
+    /// the cluster has something new to do.
     pub(super) fn update_record(&mut self, now: Duration, instance: &ReplicaInstance) -> bool {
         let creation_at = self.creation_at;
         let Some(change) = self
@@ -441,15 +450,16 @@ impl ClusterProcess {
             })
     }
 
-    /// Issues the commands that the registry lacks, and passes on the member's outputs. Returns true if the registry's replica may have new
-    /// outputs.
+    /// Issues the commands that the registry lacks, and passes on the member's outputs. Returns
+    /// true if the registry's replica may have new outputs.
     pub(super) fn settle(
         &mut self,
         now: Duration,
         registry: &mut ReplicaInstance,
         outbox: &mut Outbox,
     ) -> bool {
-        // The program must lose its items before any command tells the other nodes that they are free.
+        // The program must lose its items before any command tells the other nodes that they are
+        // free.
         self.take_outputs(outbox);
         let before = registry.replica.last_command();
         let replica = &mut registry.replica;
@@ -462,7 +472,8 @@ impl ClusterProcess {
         if self.view.is_current {
             let voters = registry.replica.voters().nodes();
             tell_forced_voters(registry, |force| force.voters == voters);
-            // Each command is derived from a registry that has all earlier ones, so none is issued twice.
+            // Each command is derived from a registry that has all earlier ones, so none is issued
+            // twice.
             if registry.replica.first_pending() > self.last_command {
                 for command in self.commands(now) {
                     self.last_command = registry.replica.command(encode(&command));
@@ -528,7 +539,8 @@ impl ClusterProcess {
                 }
             });
         }
-        // The lease's new end comes last, so that it isn't applied to items that have just been lost.
+        // The lease's new end comes last, so that it isn't applied to items that have just been
+        // lost.
         let (until, length) = (self.member.valid_until(), self.member.lease());
         if replace(&mut self.lease_end, until) != until {
             outbox.outputs.push_back(Output::Lease { until, length });

@@ -1,5 +1,5 @@
-//! One replica on this node. This wraps the sans-IO [`Replica`] with its process group and the program's calls that
-//! wait for it.
+//! One replica on this node. This wraps the sans-IO [`Replica`] with its process group and the
+//! program's calls that wait for it.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
@@ -18,11 +18,13 @@ use ringwright_totem::GroupName;
 use super::calls::{Calls, ForceCall};
 use super::io::{Open, Outcome, Output, Refusal, ReplicaId, ReplicaInput, Report, RingRequest};
 
-/// How long a replica must be unable to begin a term before the [reason](UnavailabilityReason) is reported. After each change of the
-/// members, a majority seems to be missing until the members' hello messages have arrived.
+/// How long a replica must be unable to begin a term before the [reason](UnavailabilityReason) is
+/// reported. After each change of the members, a majority seems to be missing until the members'
+/// hello messages have arrived.
 const UNAVAILABILITY_REPORT_DELAY: Duration = Duration::from_secs(1);
 
-/// A replica is told which fencing tokens are void once it remembers this many fences more than there are owned items.
+/// A replica is told which fencing tokens are void once it remembers this many fences more than
+/// there are owned items.
 const SPARE_FENCES: usize = 256;
 
 /// The fences of the items that this process owns, by fencing token.
@@ -67,8 +69,8 @@ pub(super) struct ReplicaInstance {
     pub(super) fitness: Fitness,
     /// The trouble that was reported last.
     trouble: Option<NotReady>,
-    /// The index of the last command that the program may have seen. It is `None` until the replica first serves, because an earlier
-    /// process may have seen commands that this disk lacks.
+    /// The index of the last command that the program may have seen. It is `None` until the replica
+    /// first serves, because an earlier process may have seen commands that this disk lacks.
     seen: Option<u64>,
     /// True if the replica served after its last outputs.
     pub(super) serves: bool,
@@ -193,7 +195,8 @@ impl ReplicaInstance {
             }
             ReplicaInput::Saved(id) => self.replica.on_saved(now, id),
             ReplicaInput::Applied(applied) => {
-                // A local read may have followed this batch, even if the replica goes back to a snapshot now.
+                // A local read may have followed this batch, even if the replica goes back to a
+                // snapshot now.
                 self.seen = self.seen.map(|it| it.max(applied.commands()));
                 self.replica.on_applied(now, *applied);
             }
@@ -224,8 +227,9 @@ impl ReplicaInstance {
         outbox.outputs.push_back(Output::Report(self.id, report));
     }
 
-    /// Writes the fencing tokens that this process has won since the last call to the log, ahead of the program's next command or read.
-    /// From then on, the replica refuses the commands of earlier owners.
+    /// Writes the fencing tokens that this process has won since the last call to the log, ahead of
+    /// the program's next command or read. From then on, the replica refuses the commands of
+    /// earlier owners.
     fn send_fences(&mut self, fences: &Fences) {
         for (token, fence) in fences.range(self.fence_token + 1..) {
             self.fence_command = self
@@ -256,8 +260,8 @@ impl ReplicaInstance {
         }
     }
 
-    /// Reports new trouble, and decides whether this replica lets the process own items. `is_created` is true if the cluster knows that other
-    /// nodes have the replica's state.
+    /// Reports new trouble, and decides whether this replica lets the process own items.
+    /// `is_created` is true if the cluster knows that other nodes have the replica's state.
     pub(super) fn judge_health(&mut self, is_created: bool, outbox: &mut Outbox) {
         let not_ready = self.replica.not_ready();
         // The other reasons have reports of their own.
@@ -270,7 +274,8 @@ impl ReplicaInstance {
         if is_reported && replace(&mut self.trouble, not_ready) != not_ready {
             self.report(Report::Trouble(not_ready), outbox);
         }
-        // A fault that all nodes share is no reason to give items up, because no other node could do their work either.
+        // A fault that all nodes share is no reason to give items up, because no other node could
+        // do their work either.
         let is_own_fault = match not_ready {
             Some(
                 NotReady::Electing | NotReady::CatchingUp | NotReady::Lagging | NotReady::Disk,
@@ -403,7 +408,8 @@ impl ReplicaInstance {
                     }
                 }
                 replica::Output::Diverged => {
-                    // The fencing tokens that were not yet committed are lost, so all of them are written again.
+                    // The fencing tokens that were not yet committed are lost, so all of them are
+                    // written again.
                     self.fence_token = 0;
                     self.seen = None;
                     return Some(output);
@@ -413,7 +419,8 @@ impl ReplicaInstance {
         }
     }
 
-    /// Starts the reads that have waited for this node's fencing tokens to be committed. Returns true if there were any.
+    /// Starts the reads that have waited for this node's fencing tokens to be committed. Returns
+    /// true if there were any.
     fn start_reads(&mut self, now: Duration) -> bool {
         let calls = &mut self.calls;
         let last = calls.reads.back().map_or(0, |it| it.0);
@@ -428,7 +435,8 @@ impl ReplicaInstance {
         true
     }
 
-    /// Answers the calls that only waited for the replica's condition, and finds the next deadline. Call this after its last output.
+    /// Answers the calls that only waited for the replica's condition, and finds the next deadline.
+    /// Call this after its last output.
     pub(super) fn settle(&mut self, now: Duration, outbox: &mut Outbox) {
         let serves = self.replica.serves();
         if replace(&mut self.serves, serves) != serves {

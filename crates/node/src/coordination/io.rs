@@ -1,5 +1,6 @@
-//! The interface of the [`Coordinator`](super::Coordinator). Its inputs are the program's calls and the results of disk work. Its outputs
-//! are the work that the caller has to do, and the answers to calls.
+//! The interface of the [`Coordinator`](super::Coordinator). Its inputs are the program's calls and
+//! the results of disk work. Its outputs are the work that the caller has to do, and the answers to
+//! calls.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -19,7 +20,8 @@ use ringwright_totem::GroupName;
 pub struct ReplicaId(pub u64);
 
 impl ReplicaId {
-    /// The replica that holds the cluster's [`Registry`]. The coordinator applies its commands itself.
+    /// The replica that holds the cluster's [`Registry`]. The coordinator applies its commands
+    /// itself.
     pub const REGISTRY: Self = Self(0);
 }
 
@@ -27,7 +29,8 @@ impl ReplicaId {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum Input {
-    /// Starts this node's part in the cluster of voters, leaders and shards. Rejected the second time.
+    /// Starts this node's part in the cluster of voters, leaders and shards. Rejected the second
+    /// time.
     Start(Box<Start>),
     /// Starts one of the program's replicas. Rejected if a replica of that name runs.
     Open(ReplicaId, Box<Open>),
@@ -47,11 +50,13 @@ pub struct Open {
     pub name: String,
     /// The stored log.
     pub log: Log,
-    /// The protocol's settings, with the first voters. If they ask for a recorded creation, the cluster has to run.
+    /// The protocol's settings, with the first voters. If they ask for a recorded creation, the
+    /// cluster has to run.
     pub config: replica::Config,
     /// The time after which its calls fail.
     pub timeout: Duration,
-    /// The highest token of the cluster from whose backup the initial state comes; 0 without a backup.
+    /// The highest token of the cluster from whose backup the initial state comes; 0 without a
+    /// backup.
     pub restored_token: u64,
 }
 
@@ -61,7 +66,8 @@ pub struct Open {
 pub struct Start {
     /// The registry's replica.
     pub replica: Open,
-    /// The registry as loaded from the snapshot of the log in `replica`. If that log has no snapshot, a new registry with the first voters.
+    /// The registry as loaded from the snapshot of the log in `replica`. If that log has no
+    /// snapshot, a new registry with the first voters.
     pub registry: Registry,
     /// What this process tells the others. The coordinator fills in the disk.
     pub profile: Profile,
@@ -79,12 +85,15 @@ pub struct Start {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum ReplicaInput {
-    /// Issues commands. A command with a condition is only applied if the condition holds. The commands get consecutive numbers,
-    /// which end with [`Replica::last_command`](replica::Replica::last_command).
+    /// Issues commands. A command with a condition is only applied if the condition holds. The
+    /// commands get consecutive numbers, which end with
+    /// [`Replica::last_command`](replica::Replica::last_command).
     Commands(Vec<(Vec<u8>, Option<replica::Condition>)>),
-    /// Requests [`replica::Output::Read`] with this call's number, once the state has everything that is committed now.
+    /// Requests [`replica::Output::Read`] with this call's number, once the state has everything
+    /// that is committed now.
     Read(u64),
-    /// Like [`ReplicaInput::Read`], but without asking other nodes. The state may be stale, but is never older than at an earlier call.
+    /// Like [`ReplicaInput::Read`], but without asking other nodes. The state may be stale, but is
+    /// never older than at an earlier call.
     Peek(u64),
     /// Lets these voters continue without a majority of the earlier voters.
     Force {
@@ -157,7 +166,8 @@ pub enum ClusterInput {
     Data(Vec<u8>),
     /// The node's newest key has this fingerprint.
     Key(u32),
-    /// The program still runs, and this is its hang timeout from now on. It says so [`HEARTBEATS`](super::HEARTBEATS) times within that time.
+    /// The program still runs, and this is its hang timeout from now on. It says so
+    /// [`HEARTBEATS`](super::HEARTBEATS) times within that time.
     Alive(Duration),
     /// An operator asks for the cluster to be founded (true), or no longer does (false).
     Found(bool),
@@ -183,15 +193,18 @@ pub enum Output {
         /// The datagram.
         bytes: Bytes,
     },
-    /// The members have changed, and have a majority of the voters (true) or lack it. A node turns this into its own event.
+    /// The members have changed, and have a majority of the voters (true) or lack it. A node turns
+    /// this into its own event.
     Quorum(bool),
-    /// An output of a replica's protocol, other than messages. After [`replica::Output::Stop`], the replica has ended.
+    /// An output of a replica's protocol, other than messages. After [`replica::Output::Stop`], the
+    /// replica has ended.
     Replica(ReplicaId, replica::Output),
     /// News about a replica.
     Report(ReplicaId, Report),
     /// Write this registry to a snapshot's file, and answer as for [`replica::Output::Compact`].
     SaveRegistry(Arc<Registry>),
-    /// The program may use an item, until the lease ends or the item is lost. Tokens come in ascending order.
+    /// The program may use an item, until the lease ends or the item is lost. Tokens come in
+    /// ascending order.
     Won {
         /// The item's group.
         group: String,
@@ -200,7 +213,8 @@ pub enum Output {
         /// The fence for the owner's commands, with the token.
         fence: Fence,
     },
-    /// The item with this fencing token is to move to another node: answer with [`ClusterInput::Release`].
+    /// The item with this fencing token is to move to another node: answer with
+    /// [`ClusterInput::Release`].
     Recalled(u64),
     /// The program must no longer use the item with this token.
     Lost(u64, Loss),
@@ -213,8 +227,9 @@ pub enum Output {
     },
     /// The program hangs (true), or runs again (false).
     Hung(bool),
-    /// This many datagrams for the replicas or leases couldn't be decoded so far, and were dropped. The number is only reported each time
-    /// it has doubled. The second field is the last datagram's format, if this release doesn't read that format.
+    /// This many datagrams for the replicas or leases couldn't be decoded so far, and were dropped.
+    /// The number is only reported each time it has doubled. The second field is the last
+    /// datagram's format, if this release doesn't read that format.
     Undecodable(u64, Option<u8>),
     /// What this node knows of its cluster has changed.
     View(Box<View>),
@@ -228,18 +243,22 @@ pub enum Report {
     Serves(bool),
     /// The replica has been unavailable for a while. Its status gives the reason.
     Unavailable,
-    /// The replica has a term, but has been stuck or behind for seconds, for this reason; `None` once it keeps up again.
+    /// The replica has a term, but has been stuck or behind for seconds, for this reason; `None`
+    /// once it keeps up again.
     Trouble(Option<replica::NotReady>),
-    /// The process gives up its items (true), because this replica lags behind other nodes, or that has ended (false).
+    /// The process gives up its items (true), because this replica lags behind other nodes, or that
+    /// has ended (false).
     Unfit(bool),
-    /// The time for this command is over. Unless it is withdrawn, it may still be applied, and then gets its answer.
+    /// The time for this command is over. Unless it is withdrawn, it may still be applied, and then
+    /// gets its answer.
     CommandExpired {
         /// The number of the command.
         number: u64,
         /// True if the command will never be applied.
         is_withdrawn: bool,
     },
-    /// The call with this number has ended. A read that succeeds ends with [`replica::Output::Read`] instead.
+    /// The call with this number has ended. A read that succeeds ends with
+    /// [`replica::Output::Read`] instead.
     Call(u64, Outcome),
     /// This snapshot is the backup that was requested.
     Backup(replica::Backup),
@@ -291,7 +310,8 @@ pub enum Refusal {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
 pub struct View {
-    /// True if a majority of the voters is present and agrees. While the members change, it keeps its value.
+    /// True if a majority of the voters is present and agrees. While the members change, it keeps
+    /// its value.
     pub is_quorate: bool,
     /// True if `registry` has all that was committed when the members last changed.
     pub is_current: bool,

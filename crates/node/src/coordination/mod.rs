@@ -1,6 +1,7 @@
 //! **Internal to ringwright: any release may change it.**
 //!
-//! Joins the ring with replicated state, the registry of voters, and the leases of leaders and shards.
+//! Joins the ring with replicated state, the registry of voters, and the leases of leaders and
+//! shards.
 //!
 //! ```text
 //!                members                   commands              candidacies, leases
@@ -9,9 +10,10 @@
 //!     └────────────────────────► the program's replicas ◄┘──── batches of commands ───► the program's states
 //! ```
 //!
-//! The [`Coordinator`] never calls the program, and touches no file. It returns that work as [`Output`]s, and goes on acknowledging
-//! entries and renewing leases until the results come back as [`Input`]s. A [`Node`](crate::stack::Node) connects it to its ring. The exhaustive
-//! check connects it to a model of the ring.
+//! The [`Coordinator`] never calls the program, and touches no file. It returns that work as
+//! [`Output`]s, and goes on acknowledging entries and renewing leases until the results come back
+//! as [`Input`]s. A [`Node`](crate::stack::Node) connects it to its ring. The exhaustive check
+//! connects it to a model of the ring.
 
 mod calls;
 mod cluster;
@@ -66,8 +68,8 @@ enum Leaving {
     Done,
 }
 
-/// The replicas, leaders and shards of one node. Drain [`Coordinator::poll_output`] after each call. Times are relative to any fixed
-/// moment.
+/// The replicas, leaders and shards of one node. Drain [`Coordinator::poll_output`] after each
+/// call. Times are relative to any fixed moment.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Coordinator {
@@ -122,7 +124,8 @@ impl Coordinator {
     /// Handles an input.
     ///
     /// # Errors
-    /// If a replica can't be opened, because its name or number is in use, or the node is leaving. Nothing has changed then.
+    /// If a replica can't be opened, because its name or number is in use, or the node is leaving.
+    /// Nothing has changed then.
     pub fn handle_input(&mut self, now: Duration, input: Input) -> Result<(), Rejected> {
         match input {
             Input::Start(start) => self.start(now, *start)?,
@@ -229,8 +232,9 @@ impl Coordinator {
                 cluster.state.0 = Arc::new(*registry);
                 instance.replica.on_loaded(now, true);
             }
-            // The registry's replica serves, but too few of the registry's own voters are left: a crash has interrupted an earlier call,
-            // or a voter has died while another was being replaced.
+            // The registry's replica serves, but too few of the registry's own voters are left: a
+            // crash has interrupted an earlier call, or a voter has died while another was being
+            // replaced.
             (Some(ClusterProcess { view, .. }), ReplicaInput::Force { call, voters })
                 if is_registry && view.is_current && !view.registry.is_quorum(&view.members) =>
             {
@@ -263,7 +267,8 @@ impl Coordinator {
         }
     }
 
-    /// Passes a datagram to the cluster or a replica, if that runs here. Returns `None` if the datagram can't be decoded.
+    /// Passes a datagram to the cluster or a replica, if that runs here. Returns `None` if the
+    /// datagram can't be decoded.
     fn pass_datagram(&mut self, now: Duration, datagram: &[u8]) -> Option<()> {
         if let Some(content) = Topic::Leases.content(datagram) {
             self.is_cluster_touched = true;
@@ -292,7 +297,8 @@ impl Coordinator {
         self.replicas.get_mut(&id)
     }
 
-    /// Reports that a new ring is synchronised. [`Coordinator::on_members`] has been called before for each group that has changed with it.
+    /// Reports that a new ring is synchronised. [`Coordinator::on_members`] has been called before
+    /// for each group that has changed with it.
     pub fn on_ring(&mut self, now: Duration) {
         for (id, instance) in &mut self.replicas {
             instance.replica.on_members(now, &instance.members);
@@ -300,7 +306,8 @@ impl Coordinator {
         }
     }
 
-    /// Sets the nodes that are in a process group now. Returns false if the group belongs to none of the replicas.
+    /// Sets the nodes that are in a process group now. Returns false if the group belongs to none
+    /// of the replicas.
     pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
         let instance = self.replica_mut(group);
         instance.map(|it| it.on_members(now, members)).is_some()
@@ -341,7 +348,8 @@ impl Coordinator {
         }
     }
 
-    /// Gives up all that this process owns. The node may leave the ring once [`Coordinator::finish_leaving`] says so.
+    /// Gives up all that this process owns. The node may leave the ring once
+    /// [`Coordinator::finish_leaving`] says so.
     pub fn leave(&mut self, now: Duration) {
         if self.leaving == Leaving::No {
             self.leaving = Leaving::Resigning;
@@ -352,7 +360,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns true once, when the other nodes have recorded that this process is leaving, or can't be told.
+    /// Returns true once, when the other nodes have recorded that this process is leaving, or can't
+    /// be told.
     pub fn finish_leaving(&mut self) -> bool {
         let has_resigned = self.leaving == Leaving::Resigned;
         if has_resigned {
@@ -385,7 +394,8 @@ impl Coordinator {
         self.outbox.outputs.pop_front()
     }
 
-    /// Takes a replica's outputs. The registry's commands are applied here; all other work goes to the caller.
+    /// Takes a replica's outputs. The registry's commands are applied here; all other work goes to
+    /// the caller.
     fn drain_replica(&mut self, now: Duration, id: ReplicaId) {
         let Some(instance) = self.replicas.get_mut(&id) else {
             return;
@@ -451,7 +461,8 @@ impl Coordinator {
         }
     }
 
-    /// Takes the outputs of this process's part in the cluster, and ends that part once a leaving node may go.
+    /// Takes the outputs of this process's part in the cluster, and ends that part once a leaving
+    /// node may go.
     fn drain_cluster(&mut self, now: Duration) {
         if let Some(cluster) = &mut self.cluster {
             let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
@@ -480,7 +491,8 @@ impl Coordinator {
         }
     }
 
-    /// Returns the next request to the ring. Call [`Coordinator::ring_request_taken`] once the ring has accepted it.
+    /// Returns the next request to the ring. Call [`Coordinator::ring_request_taken`] once the ring
+    /// has accepted it.
     pub fn next_ring_request(&self) -> Option<&RingRequest> {
         self.outbox.ring.front()
     }
@@ -503,7 +515,8 @@ impl Coordinator {
     /// Returns the condition of a replica that runs.
     pub fn status(&self, id: ReplicaId) -> Option<Status> {
         let mut status = self.replica(id)?.status();
-        // A replica can't be created while the registry is unavailable, so the registry's reason is the useful one.
+        // A replica can't be created while the registry is unavailable, so the registry's reason is
+        // the useful one.
         if status.unavailability == Some(UnavailabilityReason::NotCreated)
             && let Some(registry) = self.replica(ReplicaId::REGISTRY).map(Replica::status)
             && registry.unavailability.is_some()

@@ -1,12 +1,13 @@
-//! Decompresses the messages of corosync nodes that have `knet_compression_model` set. This crate itself always sends messages
-//! uncompressed.
+//! Decompresses the messages of corosync nodes that have `knet_compression_model` set. This crate
+//! itself always sends messages uncompressed.
 
 use alloc::vec::Vec;
 
 #[cfg(feature = "all-algorithms")]
 use crate::knet::MESSAGE_LEN_MAX;
 
-/// The names of the compression models, by their number in a packet. `lzo2`, `lzma` and `bzip2` are not supported.
+/// The names of the compression models, by their number in a packet. `lzo2`, `lzma` and `bzip2` are
+/// not supported.
 const MODELS: [&str; 8] = [
     "none", "zlib", "lz4", "lz4hc", "lzo2", "lzma", "bzip2", "zstd",
 ];
@@ -23,13 +24,15 @@ pub fn model(number: u8) -> &'static str {
         .unwrap_or("unknown")
 }
 
-/// Returns true if messages compressed with the model `name` can be read. Without the feature `all-algorithms`, only `none` can.
+/// Returns true if messages compressed with the model `name` can be read. Without the feature
+/// `all-algorithms`, only `none` can.
 pub fn is_supported(name: &str) -> bool {
     name == "none"
         || cfg!(feature = "all-algorithms") && ["zlib", "lz4", "lz4hc", "zstd"].contains(&name)
 }
 
-/// Expands a message to at most [`MESSAGE_LEN_MAX`] bytes; `None` if it is longer or damaged, or the model isn't supported.
+/// Expands a message to at most [`MESSAGE_LEN_MAX`] bytes; `None` if it is longer or damaged, or
+/// the model isn't supported.
 #[cfg(feature = "all-algorithms")]
 pub(crate) fn expand(number: u8, bytes: &[u8]) -> Option<Vec<u8>> {
     match number {
@@ -52,7 +55,8 @@ pub(crate) fn expand(_: u8, _: &[u8]) -> Option<Vec<u8>> {
     None
 }
 
-/// Runs a decompressor that writes into a buffer of the maximum message length, and returns what it has written.
+/// Runs a decompressor that writes into a buffer of the maximum message length, and returns what it
+/// has written.
 #[cfg(feature = "all-algorithms")]
 fn expand_into_buffer(expand: impl FnOnce(&mut [u8]) -> Option<usize>) -> Option<Vec<u8>> {
     let mut message = alloc::vec![0; MESSAGE_LEN_MAX];

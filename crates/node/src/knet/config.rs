@@ -1,5 +1,5 @@
-//! The configuration of a [`Knet`](crate::knet::Knet): the nodes, their addresses on each link, and corosync's `knet_*` settings with their
-//! defaults.
+//! The configuration of a [`Knet`](crate::knet::Knet): the nodes, their addresses on each link, and
+//! corosync's `knet_*` settings with their defaults.
 
 use core::net::SocketAddr;
 use core::time::Duration;
@@ -59,7 +59,8 @@ impl LinkOptions {
         self
     }
 
-    /// Sets `knet_ping_timeout`: the silence after which a link is down. Default: the token timeout / pong count.
+    /// Sets `knet_ping_timeout`: the silence after which a link is down. Default: the token timeout
+    /// / pong count.
     #[must_use]
     pub fn with_ping_timeout(mut self, timeout: Duration) -> Self {
         self.ping_timeout = Some(timeout);
@@ -126,7 +127,8 @@ pub struct Config {
     pub(crate) relays: bool,
     /// True if pings from unknown or unreachable nodes are reported as events.
     pub(crate) reports_callers: bool,
-    /// This node's cluster and disk, which peers check; `None` for a node that behaves like corosync.
+    /// This node's cluster and disk, which peers check; `None` for a node that behaves like
+    /// corosync.
     pub(crate) identity: Option<Identity>,
     /// The options of each link, by its number.
     links: VecMap<u8, LinkOptions>,
@@ -153,7 +155,8 @@ pub enum ConfigError {
 }
 
 impl Config {
-    /// Creates node `me`'s configuration without peers. `token`, the token timeout including `token_coefficient`, determines the timers.
+    /// Creates node `me`'s configuration without peers. `token`, the token timeout including
+    /// `token_coefficient`, determines the timers.
     #[must_use]
     pub fn new(me: NodeId, token: Duration) -> Self {
         Self {
@@ -171,7 +174,8 @@ impl Config {
         }
     }
 
-    /// Adds or replaces a peer's address on a link: `ringN_addr` and its port. Each peer needs at least one.
+    /// Adds or replaces a peer's address on a link: `ringN_addr` and its port. Each peer needs at
+    /// least one.
     ///
     /// # Panics
     /// If `link` is above 7.
@@ -199,7 +203,8 @@ impl Config {
         self
     }
 
-    /// Sets `knet_mtu`: the length of IP packets that all paths carry, in bytes. By default, each path's MTU is discovered.
+    /// Sets `knet_mtu`: the length of IP packets that all paths carry, in bytes. By default, each
+    /// path's MTU is discovered.
     #[must_use]
     pub fn with_mtu(mut self, mtu: u16) -> Self {
         self.mtu = (mtu != 0).then_some(mtu);
@@ -213,32 +218,35 @@ impl Config {
         self
     }
 
-    /// Gives this node an identity. The node then refuses links to nodes without an identity, to nodes of another cluster, and to nodes
-    /// whose disks are retired. Default: no identity, as corosync has none.
+    /// Gives this node an identity. The node then refuses links to nodes without an identity, to
+    /// nodes of another cluster, and to nodes whose disks are retired. Default: no identity, as
+    /// corosync has none.
     #[must_use]
     pub fn with_identity(mut self, identity: Identity) -> Self {
         self.identity = Some(identity);
         self
     }
 
-    /// Sets `block_unlisted_ips`: whether to ignore pings that don't come from the sender's address on that link. Messages must always come
-    /// from a configured address of their node. Default true.
+    /// Sets `block_unlisted_ips`: whether to ignore pings that don't come from the sender's address
+    /// on that link. Messages must always come from a configured address of their node. Default
+    /// true.
     #[must_use]
     pub fn with_block_unlisted(mut self, block: bool) -> Self {
         self.block_unlisted = block;
         self
     }
 
-    /// Forwards messages between members that can't reach each other, and lets peers do the same for this node. Not a corosync
-    /// setting. Default true.
+    /// Forwards messages between members that can't reach each other, and lets peers do the same
+    /// for this node. Not a corosync setting. Default true.
     #[must_use]
     pub fn with_relays(mut self, relays: bool) -> Self {
         self.relays = relays;
         self
     }
 
-    /// Reports pings from nodes that aren't configured or aren't reachable, as [`Event::Caller`](crate::knet::Event::Caller). A cluster whose
-    /// nodes and addresses change finds its peers that way. Not a corosync setting. Default false.
+    /// Reports pings from nodes that aren't configured or aren't reachable, as
+    /// [`Event::Caller`](crate::knet::Event::Caller). A cluster whose nodes and addresses change
+    /// finds its peers that way. Not a corosync setting. Default false.
     #[must_use]
     pub fn with_callers(mut self, reports: bool) -> Self {
         self.reports_callers = reports;

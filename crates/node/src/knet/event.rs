@@ -1,5 +1,5 @@
-//! The interface of a [`Knet`](crate::knet::Knet): the inputs that its driver passes in, the outputs that the driver carries out, and the events
-//! and errors that it reports.
+//! The interface of a [`Knet`](crate::knet::Knet): the inputs that its driver passes in, the
+//! outputs that the driver carries out, and the events and errors that it reports.
 
 use core::net::{IpAddr, SocketAddr};
 
@@ -11,7 +11,8 @@ use crate::knet::{Config, ConfigError, Credentials, MESSAGE_LEN_MAX, PacketType}
 /// Something that happens to a [`Knet`](crate::knet::Knet).
 #[derive(Debug)]
 pub enum Input<'a> {
-    /// A datagram arrived on the socket of a link. It is decrypted in place, which leaves its contents undefined.
+    /// A datagram arrived on the socket of a link. It is decrypted in place, which leaves its
+    /// contents undefined.
     Datagram {
         /// The link of the socket, 0 to 7.
         link: u8,
@@ -27,13 +28,14 @@ pub enum Input<'a> {
         /// The Totem message; its target field is filled in here.
         message: &'a [u8],
     },
-    /// The ring's failure detector is pinging the given node's host. A second such input within 20 ms means that the host hasn't answered,
-    /// so the node is also pinged through another member: see [`Output::Relayed`].
+    /// The ring's failure detector is pinging the given node's host. A second such input within
+    /// 20 ms means that the host hasn't answered, so the node is also pinged through another
+    /// member: see [`Output::Relayed`].
     Check(NodeId),
     /// A deadline of [`Knet::poll_timeout`](crate::knet::Knet::poll_timeout) passed.
     Timeout,
-    /// The network reported that the port at this address is closed (ICMP). That may be forged, so it only starts a check: see
-    /// [`Output::Gone`].
+    /// The network reported that the port at this address is closed (ICMP). That may be forged, so
+    /// it only starts a check: see [`Output::Gone`].
     Refused {
         /// The link of the socket.
         link: u8,
@@ -42,7 +44,8 @@ pub enum Input<'a> {
         /// The beginning of that datagram, as the report quotes it; 16 bytes are enough.
         quoted: &'a [u8],
     },
-    /// This host can't send to this address, since the link has lost its socket. The link goes down at once.
+    /// This host can't send to this address, since the link has lost its socket. The link goes down
+    /// at once.
     Unreachable {
         /// The link of the socket.
         link: u8,
@@ -55,10 +58,12 @@ pub enum Input<'a> {
         link: u8,
         /// The address it was meant for.
         to: IpAddr,
-        /// The longest IP packet that the host sends there, in bytes (`ee_info` in the socket's error queue).
+        /// The longest IP packet that the host sends there, in bytes (`ee_info` in the socket's
+        /// error queue).
         mtu: u16,
     },
-    /// The kernel didn't accept datagrams at the first attempt. This input only updates the counters.
+    /// The kernel didn't accept datagrams at the first attempt. This input only updates the
+    /// counters.
     SendFailed {
         /// The link of the socket.
         link: u8,
@@ -82,7 +87,8 @@ pub enum Input<'a> {
 pub enum Rekey {
     /// The new configuration was read: also accept these credentials, or clear text.
     Prepare(Option<Credentials>),
-    /// This node's own "crypto reconfig" message with phase 1 was delivered: send with the new credentials.
+    /// This node's own "crypto reconfig" message with phase 1 was delivered: send with the new
+    /// credentials.
     Switch,
     /// This node's own message with phase 2 was delivered: refuse the old credentials.
     Finish,
@@ -109,18 +115,21 @@ pub enum Output {
         /// The message.
         message: Bytes,
     },
-    /// The answer to an [`Input::Check`]: the given node is reachable through another member, or a long message from it is arriving. So the
-    /// ring must not take its host for dead.
+    /// The answer to an [`Input::Check`]: the given node is reachable through another member, or a
+    /// long message from it is arriving. So the ring must not take its host for dead.
     Relayed(NodeId),
-    /// Full fragments of one message from the given node have been arriving for 10 ms, so its path is slow. This is repeated at most every
-    /// 10 ms.
+    /// Full fragments of one message from the given node have been arriving for 10 ms, so its path
+    /// is slow. This is repeated at most every 10 ms.
     SlowReassembly(NodeId),
-    /// The given node's process has ended: its port is reported closed, no link to it is left, and it hasn't answered for at least
+    /// The given node's process has ended: its port is reported closed, no link to it is left, and
+    /// it hasn't answered for at least
     /// [`LinkHint::CHECK_TIME`](ringwright_totem::ring::LinkHint::CHECK_TIME).
     Gone(NodeId),
-    /// The node's host has reported a closed port. [`Output::Gone`] follows, unless the node answers.
+    /// The node's host has reported a closed port. [`Output::Gone`] follows, unless the node
+    /// answers.
     PortReported(NodeId),
-    /// A new process of the given node has answered, and hasn't sent a message yet. So the node's previous process has ended.
+    /// A new process of the given node has answered, and hasn't sent a message yet. So the node's
+    /// previous process has ended.
     Restarted(NodeId),
     /// Something to log.
     Event(Event),
@@ -168,26 +177,29 @@ pub enum Event {
         /// Bytes of a message that fit into a packet, as `corosync-cfgtool -n` shows them.
         payload: u16,
     },
-    /// The datagram just received is a ping with the cluster's key, from a node that isn't configured or to which no link works. It may be
-    /// a replay: only an answer to our own ping shows that the node really is at that address. See [`Config::with_callers`].
+    /// The datagram just received is a ping with the cluster's key, from a node that isn't
+    /// configured or to which no link works. It may be a replay: only an answer to our own ping
+    /// shows that the node really is at that address. See [`Config::with_callers`].
     Caller {
         /// The node.
         node: NodeId,
         /// True if its [identity](crate::knet::Identity) has a cluster.
         has_cluster: bool,
     },
-    /// The datagram just received answers a pending ping to this node, to which no link works. It was dropped, because it came from another
-    /// address than the ping was sent to. See [`Config::with_callers`].
+    /// The datagram just received answers a pending ping to this node, to which no link works. It
+    /// was dropped, because it came from another address than the ping was sent to. See
+    /// [`Config::with_callers`].
     AnswerFromOtherAddress(NodeId),
-    /// The datagram just received is a ping from a disk that has lost its vote. [`Knet::dismiss`](crate::knet::Knet::dismiss) tells the sender
-    /// so.
+    /// The datagram just received is a ping from a disk that has lost its vote.
+    /// [`Knet::dismiss`](crate::knet::Knet::dismiss) tells the sender so.
     RetiredCaller {
         /// The node whose vote the disk had.
         node: NodeId,
         /// The disk.
         disk: u64,
     },
-    /// A known voter says that this node's disk has lost its vote, because another disk has replaced it.
+    /// A known voter says that this node's disk has lost its vote, because another disk has
+    /// replaced it.
     Retired,
     /// Datagrams were dropped. Each reason is reported at once, then at most once a minute.
     Dropped {
@@ -219,7 +231,8 @@ pub enum Cause {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum DropReason {
-    /// The datagram couldn't be authenticated: its sender uses another key, cipher or hash, or isn't part of the cluster.
+    /// The datagram couldn't be authenticated: its sender uses another key, cipher or hash, or
+    /// isn't part of the cluster.
     Credentials,
     /// The datagram isn't a valid packet, or its fragment contradicts earlier fragments.
     Malformed,
@@ -229,17 +242,20 @@ pub enum DropReason {
     Address,
     /// The datagram is a replay of an old datagram.
     Replayed,
-    /// The message can't be decompressed: it is damaged, or has the unsupported [model](crate::knet::compress::model) with this number.
+    /// The message can't be decompressed: it is damaged, or has the unsupported
+    /// [model](crate::knet::compress::model) with this number.
     Compression(u8),
     /// The datagram is meant for another node or for a network device.
     Misdirected,
     /// The datagram arrived before the sender had answered this node's pings.
     Early,
-    /// The sender has the cluster's key, but the [identity](crate::knet::Identity) of another cluster, or none.
+    /// The sender has the cluster's key, but the [identity](crate::knet::Identity) of another
+    /// cluster, or none.
     OtherCluster,
     /// The sender's disk has lost its vote.
     Retired,
-    /// The datagram says that this node's disk is retired, but this node doesn't know the sender's disk as a voter.
+    /// The datagram says that this node's disk is retired, but this node doesn't know the sender's
+    /// disk as a voter.
     UnknownVoter,
 }
 

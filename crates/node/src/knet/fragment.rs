@@ -1,9 +1,10 @@
 //! Reassembles knet's fragments into messages.
 //!
-//! Some fragments may arrive much later than others, for example behind a scanner that delays long packets, or on the slower of two links.
-//! The ring resends the message meanwhile, and each copy takes a buffer here. If the oldest buffer were always evicted, no copy would ever
-//! be completed. So one message in four is kept four times as long, one in sixteen sixteen times as long, and so on. Whatever the delay is,
-//! some copies outlast it.
+//! Some fragments may arrive much later than others, for example behind a scanner that delays long
+//! packets, or on the slower of two links. The ring resends the message meanwhile, and each copy
+//! takes a buffer here. If the oldest buffer were always evicted, no copy would ever be completed.
+//! So one message in four is kept four times as long, one in sixteen sixteen times as long, and so
+//! on. Whatever the delay is, some copies outlast it.
 
 use alloc::vec::Vec;
 
@@ -17,19 +18,22 @@ const UNFINISHED_MAX: usize = 256;
 /// The maximum memory for the partly received messages from each node, in bytes.
 const BYTES_MAX: usize = 32 * MESSAGE_LEN_MAX;
 
-/// 2⁶⁴ divided by the golden ratio. Its multiples choose which messages are kept longer. They have no period, so they don't favour the same
-/// position in each burst of copies.
+/// 2⁶⁴ divided by the golden ratio. Its multiples choose which messages are kept longer. They have
+/// no period, so they don't favour the same position in each burst of copies.
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;
 
-/// A message's lifetime is multiplied by four at most this many times. Older messages expire with their sequence number anyway.
+/// A message's lifetime is multiplied by four at most this many times. Older messages expire with
+/// their sequence number anyway.
 const LEVELS_MAX: u32 = 4;
 
-/// A partly received message. All fragments but the last have the same length, which gives each its offset.
+/// A partly received message. All fragments but the last have the same length, which gives each its
+/// offset.
 #[derive(Debug)]
 struct PartialMessage {
     /// The message's sequence number.
     seq: u16,
-    /// The value of [`Reassembly::begun`] until which the message should be kept. The message with the lowest value is evicted first.
+    /// The value of [`Reassembly::begun`] until which the message should be kept. The message with
+    /// the lowest value is evicted first.
     until: u64,
     /// The total number of fragments.
     fragments: u8,
@@ -76,7 +80,8 @@ impl Reassembly {
         self.unfinished.retain(|message| keep(message.seq));
     }
 
-    /// Adds a fragment. If the limits are exceeded, this evicts the message that is furthest beyond its lifetime.
+    /// Adds a fragment. If the limits are exceeded, this evicts the message that is furthest beyond
+    /// its lifetime.
     pub(crate) fn add(&mut self, data: &Data<'_>) -> Progress {
         let found = self
             .unfinished

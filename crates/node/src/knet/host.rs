@@ -1,5 +1,6 @@
-//! The state that [`Knet`](crate::knet::Knet) keeps for one peer, which libknet calls a host: its links, the routes that it advertises, the relay
-//! route to it, and its incoming and recently sent messages.
+//! The state that [`Knet`](crate::knet::Knet) keeps for one peer, which libknet calls a host: its
+//! links, the routes that it advertises, the relay route to it, and its incoming and recently sent
+//! messages.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -56,7 +57,8 @@ pub(crate) struct PeerHost {
     pub(crate) inbox: Inbox,
     /// The message numbers that are accepted from the node.
     pub(crate) numbers: ReplayWindow,
-    /// The datagrams that are resent if their link fails, oldest first. Empty unless there are several paths to the node.
+    /// The datagrams that are resent if their link fails, oldest first. Empty unless there are
+    /// several paths to the node.
     recent: VecDeque<RecentDatagram>,
     /// The routes that the node advertises. Empty for a node that runs corosync.
     pub(crate) routes: VecMap<NodeId, Route>,
@@ -68,10 +70,11 @@ pub(crate) struct PeerHost {
     pub(crate) reported: Reach,
     /// When the ring last pinged the node's host.
     pub(crate) checked: Option<Instant>,
-    /// True if a fragment of a long message has arrived from the node since `checked`, even a duplicate or a fragment for another node.
+    /// True if a fragment of a long message has arrived from the node since `checked`, even a
+    /// duplicate or a fragment for another node.
     pub(crate) is_sending: bool,
-    /// The sequence number of the message whose full fragment arrived last, and when that message began to arrive or was last reported as
-    /// slow.
+    /// The sequence number of the message whose full fragment arrived last, and when that message
+    /// began to arrive or was last reported as slow.
     pub(crate) arriving: Option<(u16, Instant)>,
     /// The pings through a relay that have no answer yet.
     pub(crate) relayed_pings: PendingPings,
@@ -79,7 +82,8 @@ pub(crate) struct PeerHost {
     pub(crate) relay_asked: Option<Instant>,
     /// When the last ping through a relay that got an answer was sent.
     pub(crate) relay_answered: Option<Instant>,
-    /// True if the node has sent a message while we were starting, which shows that its end of a link is up.
+    /// True if the node has sent a message while we were starting, which shows that its end of a
+    /// link is up.
     pub(crate) has_sent: bool,
     /// Until this time, the node's libknet may still drop what arrives on a link that has returned.
     pub(crate) recovering_until: Instant,
@@ -109,7 +113,8 @@ impl PeerHost {
         }
     }
 
-    /// Applies addresses and settings. Links whose address stays keep their state; returns removed links that were up.
+    /// Applies addresses and settings. Links whose address stays keep their state; returns removed
+    /// links that were up.
     pub(crate) fn reconfigure(&mut self, now: Instant, config: &Config) -> Vec<u8> {
         let addresses = config.nodes.get(&self.id).copied().unwrap_or_default();
         let mut former = core::mem::take(&mut self.links);
@@ -152,7 +157,8 @@ impl PeerHost {
         self.is_direct() || self.relay_route.is_some()
     }
 
-    /// Returns true if no link that is up has answered for a while, so that messages should also go through a relay.
+    /// Returns true if no link that is up has answered for a while, so that messages should also go
+    /// through a relay.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
         self.all_up_links(|link| link.is_silent(now))
     }
@@ -193,7 +199,8 @@ impl PeerHost {
         self.links.iter_mut().find(|link| link.number == number)
     }
 
-    /// Returns the link that leads to `address`. If several links do, the link with this `number` is preferred.
+    /// Returns the link that leads to `address`. If several links do, the link with this `number`
+    /// is preferred.
     pub(crate) fn link_to(&mut self, number: u8, address: IpAddr) -> Option<&mut Link> {
         let leads = |link: &Link| link.address.ip() == address;
         let exact = self
@@ -226,7 +233,8 @@ impl PeerHost {
     pub(crate) fn next_ping(&self, links: LinkSet, now: Instant) -> Instant {
         let used = self.links.iter().filter(|link| links.has(link.number));
         let next = used.map(|link| link.next_ping(self.redundancy(link.number)));
-        // The result is never in the past, because an overdue timer would be taken for a pause of this process.
+        // The result is never in the past, because an overdue timer would be taken for a pause of
+        // this process.
         next.min()
             .map_or(Instant::from_nanos(u64::MAX), |at| at.max(now))
     }

@@ -1,7 +1,7 @@
 //! The table of all peers, with a cache of each peer's next deadline.
 //!
-//! Most timeouts concern a single link. Going through all links at each timeout would make the work of a cluster grow with the cube of its
-//! nodes.
+//! Most timeouts concern a single link. Going through all links at each timeout would make the work
+//! of a cluster grow with the cube of its nodes.
 
 use alloc::vec::Vec;
 use core::ops::{Deref, Index, IndexMut};
@@ -58,7 +58,8 @@ impl PeerHosts {
         self.summaries[index].is_none_or(|it| it.due <= now)
     }
 
-    /// Returns the timer summaries of all peers. `summarise` computes the summaries that aren't cached.
+    /// Returns the timer summaries of all peers. `summarise` computes the summaries that aren't
+    /// cached.
     pub(crate) fn summaries(
         &mut self,
         summarise: impl Fn(&PeerHost) -> TimerSummary,

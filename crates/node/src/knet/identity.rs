@@ -1,7 +1,9 @@
-//! Checks that a packet's sender belongs to this node's cluster, and doesn't run on a disk that a newer disk has replaced.
+//! Checks that a packet's sender belongs to this node's cluster, and doesn't run on a disk that a
+//! newer disk has replaced.
 //!
-//! Two clusters may share a key, and a retired machine still has its node's id. So nodes that have an [`Identity`] append it to their
-//! pings and pongs, and no link comes up unless the two identities fit. Only ringwright's embedded nodes do this.
+//! Two clusters may share a key, and a retired machine still has its node's id. So nodes that have
+//! an [`Identity`] append it to their pings and pongs, and no link comes up unless the two
+//! identities fit. Only ringwright's embedded nodes do this.
 //!
 //! | off | size | field |
 //! |---|---|---|
@@ -22,19 +24,24 @@ use ringwright_totem::{Instant, NodeId};
 use crate::knet::DropReason;
 use crate::knet::packet::PING_LEN;
 
-/// The offset of the sender's identity in a packet, in bytes. It follows the number in a pong, in whose place a ping has zeros.
+/// The offset of the sender's identity in a packet, in bytes. It follows the number in a pong, in
+/// whose place a ping has zeros.
 const OFFSET: usize = PING_LEN + 4;
 
-/// Who a node is, and which disks have the votes of its cluster. See [`Config::with_identity`](crate::knet::Config::with_identity).
+/// Who a node is, and which disks have the votes of its cluster. See
+/// [`Config::with_identity`](crate::knet::Config::with_identity).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Identity {
-    /// The random number that identifies the node's cluster; `None` until the node has joined or founded a cluster.
+    /// The random number that identifies the node's cluster; `None` until the node has joined or
+    /// founded a cluster.
     pub cluster: Option<u64>,
     /// The random number that identifies the node's disk.
     pub disk: u64,
-    /// When the node's disk got its vote, as a number that rises with each change of the voters; `None` if the disk has never had a vote.
+    /// When the node's disk got its vote, as a number that rises with each change of the voters;
+    /// `None` if the disk has never had a vote.
     pub generation: Option<u128>,
-    /// For each voter, the disk that has its vote, if any, and the generation at which that vote last changed. An earlier disk is retired.
+    /// For each voter, the disk that has its vote, if any, and the generation at which that vote
+    /// last changed. An earlier disk is retired.
     pub voters: VecMap<NodeId, (Option<u64>, u128)>,
 }
 
@@ -91,8 +98,9 @@ impl WireIdentity {
     }
 }
 
-/// Chooses the cluster that a node with an empty disk joins: the cluster to which most of its answering peers belong. The node refuses
-/// other clusters meanwhile. Otherwise it would connect two clusters with each other.
+/// Chooses the cluster that a node with an empty disk joins: the cluster to which most of its
+/// answering peers belong. The node refuses other clusters meanwhile. Otherwise it would connect
+/// two clusters with each other.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Adoption {
     /// For each peer that has answered lately, its cluster and the time of its last answer.
@@ -106,7 +114,8 @@ impl Adoption {
     pub(crate) fn on_answer(&mut self, now: Instant, node: NodeId, cluster: u64) {
         self.answers.retain(|_, (_, at)| now - *at < ADOPTION_TIME);
         self.answers.insert(node, (cluster, now));
-        // The first answer may have come from a single machine with a foreign disk, whose cluster can never give this node a state.
+        // The first answer may have come from a single machine with a foreign disk, whose cluster
+        // can never give this node a state.
         if self
             .chosen
             .is_none_or(|it| self.peers_of(now, cluster) > self.peers_of(now, it))
@@ -129,8 +138,8 @@ impl Adoption {
 }
 
 impl Identity {
-    /// Checks whether node `from`, which has sent this identity, may have a link to this node. It must belong to the same cluster, and its
-    /// disk must not be retired.
+    /// Checks whether node `from`, which has sent this identity, may have a link to this node. It
+    /// must belong to the same cluster, and its disk must not be retired.
     pub(crate) fn admit(
         &self,
         now: Instant,

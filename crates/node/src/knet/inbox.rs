@@ -1,5 +1,5 @@
-//! Turns the data packets from one peer into messages: drops duplicates, reassembles fragments, and decompresses. Both
-//! [`Knet`](crate::knet::Knet) and the tools that read packet captures use it.
+//! Turns the data packets from one peer into messages: drops duplicates, reassembles fragments, and
+//! decompresses. Both [`Knet`](crate::knet::Knet) and the tools that read packet captures use it.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -10,7 +10,8 @@ use crate::knet::packet::{Data, Ping};
 use crate::knet::seen::{Seen, WINDOW};
 use crate::knet::{DropReason, compress};
 
-/// Receives the messages of one node. A node has one for each peer; a tool that reads a capture has one for each pair of nodes.
+/// Receives the messages of one node. A node has one for each peer; a tool that reads a capture has
+/// one for each pair of nodes.
 #[derive(Debug, Default)]
 pub struct Inbox {
     /// The sequence numbers that have arrived.
@@ -36,8 +37,8 @@ impl Inbox {
     /// Receives a message or a fragment.
     ///
     /// # Errors
-    /// [`DropReason::Misdirected`] for the frames of network devices, [`DropReason::Malformed`] for a fragment that contradicts
-    /// earlier ones, and [`DropReason::Compression`].
+    /// [`DropReason::Misdirected`] for the frames of network devices, [`DropReason::Malformed`] for
+    /// a fragment that contradicts earlier ones, and [`DropReason::Compression`].
     pub fn take<'a>(&mut self, data: &Data<'a>) -> Result<Received<'a>, DropReason> {
         if data.channel != 0 {
             return Err(DropReason::Misdirected);
@@ -67,7 +68,8 @@ impl Inbox {
         Ok(Received::Message(Cow::Owned(expanded)))
     }
 
-    /// Handles a ping, which tells the sender's current sequence number, and whether it has restarted.
+    /// Handles a ping, which tells the sender's current sequence number, and whether it has
+    /// restarted.
     pub fn ping(&mut self, ping: Ping) {
         self.seen.on_ping(read_clock(ping.time), ping.seq);
     }

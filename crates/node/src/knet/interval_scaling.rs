@@ -1,7 +1,9 @@
-//! Scales intervals with the size of the cluster: a large cluster checks its links and advertises its routes less often.
+//! Scales intervals with the size of the cluster: a large cluster checks its links and advertises
+//! its routes less often.
 //!
-//! The number of links grows with the square of the nodes. Traffic that is cheap in a small cluster would displace the ring's own messages
-//! in a large cluster, and on an overloaded network every link looks broken.
+//! The number of links grows with the square of the nodes. Traffic that is cheap in a small cluster
+//! would displace the ring's own messages in a large cluster, and on an overloaded network every
+//! link looks broken.
 
 use core::time::Duration;
 
@@ -24,13 +26,14 @@ impl IntervalScaling {
         (nodes > SMALL_CLUSTER).then_some(Self { nodes: count })
     }
 
-    /// Returns how long after sending a message a node pings the link, unless a message from the other end has arrived meanwhile. The ring
-    /// waits two and a half times as long for a member.
+    /// Returns how long after sending a message a node pings the link, unless a message from the
+    /// other end has arrived meanwhile. The ring waits two and a half times as long for a member.
     pub(crate) fn grace(self) -> Duration {
         PING_INTERVAL * self.nodes
     }
 
-    /// Returns how long a rotation may take in which every node sends to all other nodes, and at least [`Self::grace`].
+    /// Returns how long a rotation may take in which every node sends to all other nodes, and at
+    /// least [`Self::grace`].
     pub(crate) fn busy_rotation(self) -> Duration {
         self.grace().max(DATAGRAM_TIME * self.nodes * self.nodes)
     }
@@ -40,13 +43,14 @@ impl IntervalScaling {
         self.grace() / 8
     }
 
-    /// Returns the time between two advertisements of unchanged routes. On average, a node then sends one such packet a second.
+    /// Returns the time between two advertisements of unchanged routes. On average, a node then
+    /// sends one such packet a second.
     pub(crate) fn routes_interval(self) -> Duration {
         BACKGROUND_INTERVAL * self.nodes
     }
 
-    /// Returns how long a change of routes waits for further ones, and for the ring to form. It differs with the node's `rank` in the
-    /// nodelist, so that not all advertise at once.
+    /// Returns how long a change of routes waits for further ones, and for the ring to form. It
+    /// differs with the node's `rank` in the nodelist, so that not all advertise at once.
     pub(crate) fn routes_delay(self, rank: usize) -> Duration {
         let rank = u32::try_from(rank).map_or(self.nodes, |rank| rank.min(self.nodes));
         SETUP_INTERVAL * self.nodes.midpoint(rank)

@@ -7,8 +7,9 @@
 //!    a ping is unanswered for the timeout; the port is closed; other links answer while this one, with messages in flight, doesn't
 //! ```
 //!
-//! The times in `ringwright_totem::tuning` are minimums. No ping is repeated before its answer is late by the measured round trip, and
-//! a silence takes several unanswered pings, so both grow with a slow network or machine.
+//! The times in `ringwright_totem::tuning` are minimums. No ping is repeated before its answer is
+//! late by the measured round trip, and a silence takes several unanswered pings, so both grow with
+//! a slow network or machine.
 //! Time in which this process didn't run isn't counted.
 
 use core::net::SocketAddr;
@@ -33,11 +34,12 @@ use crate::knet::stats::LinkStats;
 /// How many quick pings a silent link gets at most while other links answer.
 const QUICK_PINGS_MAX: u32 = PROOF_PINGS * 4;
 
-/// A lost ping is repeated this many times within the ping interval, so that packet loss alone doesn't take the link down.
+/// A lost ping is repeated this many times within the ping interval, so that packet loss alone
+/// doesn't take the link down.
 const PING_REPEATS: u32 = 16;
 
-/// For this many ping timeouts after a link has fallen silent, it is pinged often, as it may return at any moment. libknet keeps a new link
-/// up for that long.
+/// For this many ping timeouts after a link has fallen silent, it is pinged often, as it may return
+/// at any moment. libknet keeps a new link up for that long.
 const MISSED_TIMEOUTS: u32 = 10;
 
 /// libknet rounds its ping interval up to a multiple of this time.
@@ -66,10 +68,11 @@ struct Refusal {
 /// Whether a link in a large cluster has to be pinged to confirm that it delivers our messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CheckNeed {
-    /// No check is needed: no message was sent since the last ping, or since the node's last message to us.
+    /// No check is needed: no message was sent since the last ping, or since the node's last
+    /// message to us.
     None,
-    /// Only ordered messages are unconfirmed, the first from this time. The node's own message may be a whole rotation away, and the ring
-    /// repairs their loss meanwhile.
+    /// Only ordered messages are unconfirmed, the first from this time. The node's own message may
+    /// be a whole rotation away, and the ring repairs their loss meanwhile.
     OrderedSince(Instant),
     /// The first unconfirmed message of another type was sent at this time.
     Since(Instant),
@@ -108,7 +111,8 @@ pub(crate) struct Link {
     round_trip: RoundTrip,
     /// True if the node may have restarted, so that the next ping is sent early.
     may_have_restarted: bool,
-    /// Until this time, the link is pinged often while it is down, and a single pong brings it up if there is no other path.
+    /// Until this time, the link is pinged often while it is down, and a single pong brings it up
+    /// if there is no other path.
     missed_until: Instant,
     /// The report of a closed port that is being checked, if any.
     refusal: Option<Refusal>,
@@ -132,8 +136,8 @@ pub(crate) struct Link {
     need: CheckNeed,
     /// True if the messages in flight have been resent on another path during the present silence.
     pub(crate) is_resent: bool,
-    /// The number of prompt pongs on other links to the node while this link has been silent. Enough of them prove that this link is dead,
-    /// and not the node.
+    /// The number of prompt pongs on other links to the node while this link has been silent.
+    /// Enough of them prove that this link is dead, and not the node.
     evidence: u32,
     /// The search for the path's MTU.
     pub(crate) path: Discovery,
@@ -183,14 +187,16 @@ impl Link {
         }
     }
 
-    /// Returns the time after which a pong is late. It is capped, so that a silence is noticed well before the ping timeout.
+    /// Returns the time after which a pong is late. It is capped, so that a silence is noticed well
+    /// before the ping timeout.
     pub(crate) fn answer_timeout(&self) -> Duration {
         self.round_trip
             .late_after()
             .min(self.timing.ping_timeout / 4)
     }
 
-    /// Returns true if an answer was as quick as usual. A slower answer is no evidence: the node, or this node, may have been paused.
+    /// Returns true if an answer was as quick as usual. A slower answer is no evidence: the node,
+    /// or this node, may have been paused.
     pub(crate) fn is_prompt(&self, latency: Duration) -> bool {
         latency <= SCHEDULING_DELAY.max(self.stats.latency.mean * 2)
     }
@@ -201,7 +207,8 @@ impl Link {
             return Instant::ZERO;
         };
         if let Some(Refusal { since, until }) = self.refusal.filter(|_| self.pongs > 0) {
-            // While a report is checked, only one more ping is sent. A host sends few ICMP reports, and the next report may be needed.
+            // While a report is checked, only one more ping is sent. A host sends few ICMP reports,
+            // and the next report may be needed.
             let half = since + (until - since) / 2;
             return if pinged < half { half } else { until };
         }
@@ -241,14 +248,16 @@ impl Link {
         pinged + wait.max(pause).max(self.answer_timeout()).min(interval)
     }
 
-    /// Returns the time from the last ping to the next for a link that carries messages. It is `usual`, except in a large cluster.
+    /// Returns the time from the last ping to the next for a link that carries messages. It is
+    /// `usual`, except in a large cluster.
     fn check_after(&self, pinged: Instant, usual: Duration) -> Duration {
         match (self.scaling, self.need) {
             (None, _) | (_, CheckNeed::Urgent) => usual,
             (Some(scaling), CheckNeed::OrderedSince(since)) => usual
                 .max(since + scaling.busy_rotation().max(self.answer_timeout() * MARGIN) - pinged),
             (Some(scaling), CheckNeed::Since(since)) => {
-                // Under overload, the node's own message is as late as its answers. Pings would only add to the load.
+                // Under overload, the node's own message is as late as its answers. Pings would
+                // only add to the load.
                 let grace = scaling.grace().max(self.answer_timeout() * MARGIN);
                 usual.max(since + grace - pinged)
             }
@@ -261,10 +270,11 @@ impl Link {
         MTU_CHECK_INTERVAL.max(self.timing.ping_timeout)
     }
 
-    /// Returns the time between an unanswered ping and the next. It doubles with the silence, but a ping is also sent at each point where
-    /// the silence has a consequence.
+    /// Returns the time between an unanswered ping and the next. It doubles with the silence, but a
+    /// ping is also sent at each point where the silence has a consequence.
     fn retry_after(&self, pinged: Instant) -> Duration {
-        // While other links answer, keep pinging quickly until their answers prove that this link is dead.
+        // While other links answer, keep pinging quickly until their answers prove that this link
+        // is dead.
         if self.evidence > 0 && self.unanswered <= QUICK_PINGS_MAX {
             return PING_INTERVAL;
         }
@@ -284,8 +294,8 @@ impl Link {
         (self.is_up && self.unanswered > 0).then(|| self.unanswered_since + wait)
     }
 
-    /// Records that this process didn't run for `pause`. That time doesn't count as silence: the node didn't run either if it shares our
-    /// machine.
+    /// Records that this process didn't run for `pause`. That time doesn't count as silence: the
+    /// node didn't run either if it shares our machine.
     pub(crate) fn on_pause(&mut self, now: Instant, pause: Duration) {
         self.unanswered_since = now.min(self.unanswered_since + pause);
         self.evidence = 0;
@@ -307,13 +317,14 @@ impl Link {
         self.unanswered = self.unanswered.saturating_add(1);
     }
 
-    /// Returns true if the ping that was sent at `sent` still waits for its answer, and ends that wait. So a replayed answer doesn't count.
+    /// Returns true if the ping that was sent at `sent` still waits for its answer, and ends that
+    /// wait. So a replayed answer doesn't count.
     pub(crate) fn take_pending_ping(&mut self, sent: Instant) -> bool {
         self.pending_pings.take_pending_ping(sent)
     }
 
-    /// Handles the pong for the ping that was sent at `sent`. Returns false if there was no such ping, or if a later ping has already been
-    /// answered.
+    /// Handles the pong for the ping that was sent at `sent`. Returns false if there was no such
+    /// ping, or if a later ping has already been answered.
     pub(crate) fn on_pong(&mut self, now: Instant, sent: Instant) -> bool {
         if !self.take_pending_ping(sent) {
             return false;
@@ -376,17 +387,19 @@ impl Link {
         self.refusal.map(|refusal| refusal.until)
     }
 
-    /// Ends the check of a closed port if its deadline is no later than `until`. Returns when the check began.
+    /// Ends the check of a closed port if its deadline is no later than `until`. Returns when the
+    /// check began.
     pub(crate) fn end_check(&mut self, until: Instant) -> Option<Instant> {
         let ended = self.refusal.take_if(|refusal| refusal.until <= until);
         ended.map(|refusal| refusal.since)
     }
 
-    /// Discards the reports of a closed port from before `sent`, because the node has answered the ping that was sent then.
+    /// Discards the reports of a closed port from before `sent`, because the node has answered the
+    /// ping that was sent then.
     pub(crate) fn discard_refusals(&mut self, now: Instant, sent: Instant) {
         let overruled = self.refusal.take_if(|refusal| refusal.since <= sent);
-        // Further reports are ignored for a while. Otherwise one of a stream of forged reports would coincide with a slow moment of the
-        // node.
+        // Further reports are ignored for a while. Otherwise one of a stream of forged reports
+        // would coincide with a slow moment of the node.
         if overruled.is_some() && self.is_up {
             self.ignore_refusals(now);
         }
@@ -394,18 +407,20 @@ impl Link {
 
     /// Ignores reports of a closed port for a while.
     fn ignore_refusals(&mut self, now: Instant) {
-        // By corosync's defaults, this product equals `token`. After a false report of a closed port, the ring ignores further reports
-        // for the same time.
+        // By corosync's defaults, this product equals `token`. After a false report of a closed
+        // port, the ring ignores further reports for the same time.
         self.refusals_ignored_until =
             now + self.timing.ping_timeout * self.timing.pong_count.max(2);
     }
 
-    /// Believes reports of a closed port again: the node has restarted, so the earlier reports were true.
+    /// Believes reports of a closed port again: the node has restarted, so the earlier reports were
+    /// true.
     pub(crate) fn on_restart(&mut self) {
         self.refusals_ignored_until = Instant::ZERO;
     }
 
-    /// Pings the link often for a while, because it has worked until now and may do so again at any moment.
+    /// Pings the link often for a while, because it has worked until now and may do so again at any
+    /// moment.
     pub(crate) fn expect_return(&mut self, now: Instant) {
         self.missed_until = now + self.timing.ping_timeout * MISSED_TIMEOUTS;
     }
@@ -473,15 +488,16 @@ impl Link {
         self.evidence = 0;
     }
 
-    /// Records that a message has arrived on this link, which makes a check needless. If only the other direction is broken, the node will
-    /// notice, and will send us a message through a relay.
+    /// Records that a message has arrived on this link, which makes a check needless. If only the
+    /// other direction is broken, the node will notice, and will send us a message through a relay.
     pub(crate) fn on_message_received(&mut self) {
         if self.need != CheckNeed::Urgent {
             self.need = CheckNeed::None;
         }
     }
 
-    /// Records that a message of this many bytes is sent on this link. `is_ordered` is true for an MCAST of this node.
+    /// Records that a message of this many bytes is sent on this link. `is_ordered` is true for an
+    /// MCAST of this node.
     pub(crate) fn on_message_sent(&mut self, now: Instant, bytes: usize, is_ordered: bool) {
         self.need = match (self.need, is_ordered) {
             (CheckNeed::None, true) => CheckNeed::OrderedSince(now),
@@ -505,13 +521,15 @@ impl Link {
         self.answered.unwrap_or(Instant::ZERO)
     }
 
-    /// Returns true if messages should also take another link: nothing arrives, or pings have been unanswered for long.
+    /// Returns true if messages should also take another link: nothing arrives, or pings have been
+    /// unanswered for long.
     pub(crate) fn is_suspect(&self, now: Instant) -> bool {
         let is_quiet = now - self.heard.max(self.unanswered_since) >= CHECK_INTERVAL;
         self.is_failing() && (is_quiet || self.is_silent(now))
     }
 
-    /// Returns true if the link has been silent for so long that messages should also go through a relay.
+    /// Returns true if the link has been silent for so long that messages should also go through a
+    /// relay.
     pub(crate) fn is_silent(&self, now: Instant) -> bool {
         self.is_silent_for(now, RELAY_AFTER_SILENCE)
     }
@@ -526,7 +544,8 @@ impl Link {
         self.is_failing() && now - self.unanswered_since >= time
     }
 
-    /// Records that another link to the node has answered promptly. Returns true if that proves this link dead.
+    /// Records that another link to the node has answered promptly. Returns true if that proves
+    /// this link dead.
     pub(crate) fn add_evidence(&mut self, now: Instant) -> bool {
         if self.is_up && self.is_suspect(now) {
             self.evidence += 1;

@@ -1,12 +1,13 @@
-//! kronosnet's protocol as corosync 3.1 uses it (`transport: knet`): up to eight encrypted links between any two nodes, of which one is
-//! enough. Sans-IO: no clocks, sockets or threads.
+//! kronosnet's protocol as corosync 3.1 uses it (`transport: knet`): up to eight encrypted links
+//! between any two nodes, of which one is enough. Sans-IO: no clocks, sockets or threads.
 //!
-//! [`Knet`] sits between the ring and the sockets. It takes timed inputs ([`Knet::handle_input`]) and returns an ordered queue of
-//! outputs ([`Knet::poll_output`]).
+//! [`Knet`] sits between the ring and the sockets. It takes timed inputs ([`Knet::handle_input`])
+//! and returns an ordered queue of outputs ([`Knet::poll_output`]).
 //!
 //! # Use by a driver
-//! There is one UDP socket for each link, bound to the node's own `ringN_addr` and port, and used for everything. It must not
-//! fragment (`IP_MTU_DISCOVER` = `IP_PMTUDISC_PROBE`) and should report errors (`IP_RECVERR`).
+//! There is one UDP socket for each link, bound to the node's own `ringN_addr` and port, and used
+//! for everything. It must not fragment (`IP_MTU_DISCOVER` = `IP_PMTUDISC_PROBE`) and should report
+//! errors (`IP_RECVERR`).
 //!
 //! | when | call |
 //! |---|---|
@@ -22,9 +23,10 @@
 //! | the ring delivers this node's message with phase 1 | [`Rekey::Switch`], then send phase 2 |
 //! | the ring delivers this node's message with phase 2 | [`Rekey::Finish`] |
 //!
-//! After each input, carry out all outputs. [`Output::Deliver`] goes to the ring as a datagram. Of [`Output::Transmit`], only the order
-//! for one destination matters: collect them over a batch of inputs, sort them (stably) by link and address, and hand datagrams of
-//! equal length to the kernel in one call. Messages to this node itself never come here.
+//! After each input, carry out all outputs. [`Output::Deliver`] goes to the ring as a datagram. Of
+//! [`Output::Transmit`], only the order for one destination matters: collect them over a batch of
+//! inputs, sort them (stably) by link and address, and hand datagrams of equal length to the kernel
+//! in one call. Messages to this node itself never come here.
 //!
 //! # Example
 //! Two nodes, a link, and a message:
@@ -70,7 +72,8 @@
 //! ```
 //!
 //! # Limits
-//! 8 links, 384 nodes, messages of 64 KiB; 32 partly received messages and 256 datagrams in flight for each node.
+//! 8 links, 384 nodes, messages of 64 KiB; 32 partly received messages and 256 datagrams in flight
+//! for each node.
 
 pub mod compress;
 mod config;

@@ -1,5 +1,5 @@
-//! Path MTU discovery. Each link sends probes of different lengths and waits for their replies, so that knet knows how large its fragments
-//! may be. It doesn't rely on ICMP.
+//! Path MTU discovery. Each link sends probes of different lengths and waits for their replies, so
+//! that knet knows how large its fragments may be. It doesn't rely on ICMP.
 
 use core::time::Duration;
 
@@ -19,11 +19,12 @@ const HEADERS_V6: usize = 48;
 const DATAGRAM_MIN: usize = 508;
 /// Common MTUs, tried first. Between them, the search bisects.
 const COMMON: [u16; 7] = [9000, 1500, 1492, 1450, 1420, 1400, 1280];
-/// The search ends when it could gain at most this many bytes: a block of AES, by which encrypted probes differ.
+/// The search ends when it could gain at most this many bytes: a block of AES, by which encrypted
+/// probes differ.
 const PRECISION: u16 = 16;
 
-/// Returns how many bytes of a message fit into a packet on a path that carries IP packets of `size` bytes: what
-/// `corosync-cfgtool -n` calls the MTU.
+/// Returns how many bytes of a message fit into a packet on a path that carries IP packets of
+/// `size` bytes: what `corosync-cfgtool -n` calls the MTU.
 pub(crate) fn payload_max(suite: Suite, is_v6: bool, size: u16) -> u16 {
     let headers = if is_v6 { HEADERS_V6 } else { HEADERS_V4 };
     payload_of(suite, usize::from(size) - headers)
@@ -34,15 +35,16 @@ pub(crate) fn payload_min(suite: Suite) -> u16 {
     payload_of(suite, DATAGRAM_MIN)
 }
 
-/// Returns how many bytes of a message fit into a datagram of this length. Like libknet, this allows for the longest header and not only
-/// for the header of data. Relayed packets need the difference.
+/// Returns how many bytes of a message fit into a datagram of this length. Like libknet, this
+/// allows for the longest header and not only for the header of data. Relayed packets need the
+/// difference.
 fn payload_of(suite: Suite, datagram: usize) -> u16 {
     let payload = suite.packet_max(datagram).saturating_sub(PING_LEN);
     u16::try_from(payload).expect("less than a datagram")
 }
 
-/// Returns the length of the longest packet, before encryption, whose IP packet has at most `size` bytes, and the length that the
-/// IP packet then has.
+/// Returns the length of the longest packet, before encryption, whose IP packet has at most `size`
+/// bytes, and the length that the IP packet then has.
 pub(crate) fn probe_len(suite: Suite, is_v6: bool, size: u16) -> (usize, u16) {
     let headers = if is_v6 { HEADERS_V6 } else { HEADERS_V4 };
     let packet = suite.packet_max(usize::from(size) - headers);
@@ -59,7 +61,8 @@ pub(crate) struct Discovery {
     bad: Option<u16>,
     /// The length of the longest IP packet that our own kernel sends on the path.
     limit: u16,
-    /// True while longer packets are tried, false while the known size is only checked from time to time.
+    /// True while longer packets are tried, false while the known size is only checked from time to
+    /// time.
     searching: bool,
     /// The probe that waits for its reply.
     trial: Option<PendingProbe>,
@@ -108,8 +111,9 @@ impl Discovery {
 
     /// Returns the size to try, if a probe is due.
     ///
-    /// `wait` is the time that a reply may take. `check` is the time between checks of the known size, and `interval` the time between
-    /// searches. `answered` is when the newest answered ping was sent.
+    /// `wait` is the time that a reply may take. `check` is the time between checks of the known
+    /// size, and `interval` the time between searches. `answered` is when the newest answered ping
+    /// was sent.
     pub(crate) fn poll(
         &mut self,
         now: Instant,
@@ -164,7 +168,8 @@ impl Discovery {
         Some(aim)
     }
 
-    /// Returns true if a size goes unanswered, so that a ping should tell whether the node answers at all.
+    /// Returns true if a size goes unanswered, so that a ping should tell whether the node answers
+    /// at all.
     pub(crate) fn is_repeating(&self) -> bool {
         self.trial.is_some_and(|trial| trial.attempts > 1)
     }
@@ -176,8 +181,8 @@ impl Discovery {
         }
     }
 
-    /// Records that a size got no reply, and so is too long. If the size got through before, the path has changed, and the search starts
-    /// from the minimum.
+    /// Records that a size got no reply, and so is too long. If the size got through before, the
+    /// path has changed, and the search starts from the minimum.
     fn on_probe_lost(&mut self, size: u16) {
         self.trial = None;
         self.bad = Some(size);
@@ -215,7 +220,8 @@ impl Discovery {
         true
     }
 
-    /// Records that our own kernel sends no packets longer than `size` on the path, and searches again.
+    /// Records that our own kernel sends no packets longer than `size` on the path, and searches
+    /// again.
     pub(crate) fn on_local_limit(&mut self, now: Instant, size: u16) {
         self.limit = size.max(SIZE_MIN);
         self.good = self.good.min(self.limit);
@@ -256,8 +262,8 @@ mod tests {
         }
     }
 
-    /// Runs path MTU discovery to its end, and returns the time. The path drops packets longer than `carries` bytes, and the local host
-    /// refuses to send packets longer than `host_mtu` bytes.
+    /// Runs path MTU discovery to its end, and returns the time. The path drops packets longer than
+    /// `carries` bytes, and the local host refuses to send packets longer than `host_mtu` bytes.
     fn search(
         path: &mut Discovery,
         start: Instant,

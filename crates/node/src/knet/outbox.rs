@@ -1,5 +1,5 @@
-//! Builds outgoing packets, encrypts them, and queues them as outputs. All parts of [`Knet`](crate::knet::Knet) send through the [`Outbox`],
-//! which also has the counters.
+//! Builds outgoing packets, encrypts them, and queues them as outputs. All parts of
+//! [`Knet`](crate::knet::Knet) send through the [`Outbox`], which also has the counters.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -60,8 +60,8 @@ impl Outbox {
         self.arena.copy(&self.buffer)
     }
 
-    /// Encrypts a ping or a pong for node `to`, with this node's identity if it has one. `retired` tells the receiver that its disk with
-    /// this id has lost its vote.
+    /// Encrypts a ping or a pong for node `to`, with this node's identity if it has one. `retired`
+    /// tells the receiver that its disk with this id has lost its vote.
     pub(crate) fn encrypt_with_identity(
         &mut self,
         body: Body<'_>,

@@ -14,8 +14,8 @@
 //! | 6 | | relayed data: destination u16, origin u16, hops u8, 0, then as data from offset 6 on |
 //! | 6 | | relayed ping: destination u16, origin u16, hops u8, answer u8, time u64, number u32 |
 //!
-//! Numbers are in network byte order, except for `time` and `size`, which only their sender reads. Epochs and numbers are
-//! ringwright's own: libknet sends zeros in these places, and ignores them.
+//! Numbers are in network byte order, except for `time` and `size`, which only their sender reads.
+//! Epochs and numbers are ringwright's own: libknet sends zeros in these places, and ignores them.
 
 use alloc::vec::Vec;
 
@@ -63,7 +63,8 @@ pub enum Body<'a> {
 /// A message or a fragment of one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Data<'a> {
-    /// Sequence number over all of the sender's messages, whatever their destination; the same in all fragments and copies. Never 0.
+    /// Sequence number over all of the sender's messages, whatever their destination; the same in
+    /// all fragments and copies. Never 0.
     pub seq: u16,
     /// Random when the sender starts, and one more whenever `seq` wraps. 0 from libknet.
     pub epoch: u16,
@@ -86,13 +87,15 @@ pub struct Data<'a> {
 pub struct Ping {
     /// The link's number, 0 to 7, the same at both ends.
     pub link: u8,
-    /// When the ping left: seconds and nanoseconds on its sender's monotonic clock, i64 each, in its sender's byte order.
+    /// When the ping left: seconds and nanoseconds on its sender's monotonic clock, i64 each, in
+    /// its sender's byte order.
     pub time: [u8; 16],
     /// Sequence number of the pinging node's last message, 0 before the first.
     pub seq: u16,
     /// False for the extra ping that goes out every 8191 messages.
     pub timed: bool,
-    /// In a pong, the latest [`Data::number`] of the node that answers. 0 in pings, and from libknet.
+    /// In a pong, the latest [`Data::number`] of the node that answers. 0 in pings, and from
+    /// libknet.
     pub number: u32,
 }
 
@@ -181,11 +184,13 @@ pub enum Malformed {
 }
 
 impl<'a> Packet<'a> {
-    /// Decodes a packet. Bytes after a packet of fixed length are ignored, and so are the filler's contents.
+    /// Decodes a packet. Bytes after a packet of fixed length are ignored, and so are the filler's
+    /// contents.
     ///
     /// # Errors
     ///
-    /// Returns [`Malformed`] if the packet is too short, or has an unknown version or type, or a field out of range.
+    /// Returns [`Malformed`] if the packet is too short, or has an unknown version or type, or a
+    /// field out of range.
     pub fn decode(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let (&[version, kind, high, low, _, epoch], rest) =
             bytes.split_first_chunk().ok_or(Malformed::Truncated)?;
@@ -246,7 +251,8 @@ impl<'a> Packet<'a> {
 }
 
 impl<'a> Data<'a> {
-    /// Returns the message's number, by which replays are recognised: `epoch`, then `seq`. 0 for a message of libknet.
+    /// Returns the message's number, by which replays are recognised: `epoch`, then `seq`. 0 for a
+    /// message of libknet.
     #[must_use]
     pub fn number(&self) -> u32 {
         match self.epoch {

@@ -26,9 +26,11 @@ impl LinkSet {
     }
 }
 
-/// Returns the links for the next message to a node. `turn` is the link that carried the last message.
+/// Returns the links for the next message to a node. `turn` is the link that carried the last
+/// message.
 ///
-/// If the chosen link is suspect, the message is also sent on the best link that isn't suspect. Receivers drop duplicates.
+/// If the chosen link is suspect, the message is also sent on the best link that isn't suspect.
+/// Receivers drop duplicates.
 pub(crate) fn choose(mode: Mode, links: &[Link], turn: &mut u8, now: Instant) -> LinkSet {
     let up = || links.iter().filter(|link| link.is_up);
     let chosen = match mode {

@@ -1,8 +1,9 @@
 //! Protection against replayed packets.
 //!
-//! Anybody can record a datagram and send it again, so a packet only proves that its sender is alive if it answers a recent ping. A
-//! ringwright node numbers its messages from a random start, and each of its pongs carries its latest number. Only such a pong can move the
-//! range of accepted numbers to another place. Any other packet can at most cause another ping.
+//! Anybody can record a datagram and send it again, so a packet only proves that its sender is
+//! alive if it answers a recent ping. A ringwright node numbers its messages from a random start,
+//! and each of its pongs carries its latest number. Only such a pong can move the range of accepted
+//! numbers to another place. Any other packet can at most cause another ping.
 
 use alloc::collections::VecDeque;
 
@@ -10,14 +11,16 @@ use ringwright_totem::Instant;
 
 use crate::knet::seen::WINDOW;
 
-/// The number of unanswered pings that are remembered. Fewer than this are sent within a ping timeout.
+/// The number of unanswered pings that are remembered. Fewer than this are sent within a ping
+/// timeout.
 const QUESTIONS_MAX: usize = 64;
-/// How far a message's number may be ahead of the newest number seen. Gaps are normal, since the sender also counts its messages to other
-/// nodes.
+/// How far a message's number may be ahead of the newest number seen. Gaps are normal, since the
+/// sender also counts its messages to other nodes.
 const AHEAD_MAX: u32 = 1 << 18;
 
-/// The times at which the unanswered pings were sent, oldest first. A pong must repeat one of these times to the nanosecond. A pong that
-/// was recorded before a reboot, or that was meant for another node, doesn't.
+/// The times at which the unanswered pings were sent, oldest first. A pong must repeat one of these
+/// times to the nanosecond. A pong that was recorded before a reboot, or that was meant for another
+/// node, doesn't.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingPings(VecDeque<Instant>);
 
@@ -30,8 +33,8 @@ impl PendingPings {
         self.0.push_back(now);
     }
 
-    /// Returns true if the ping that was sent at `sent` was still unanswered. Later answers to that ping or to older pings are no longer
-    /// accepted.
+    /// Returns true if the ping that was sent at `sent` was still unanswered. Later answers to that
+    /// ping or to older pings are no longer accepted.
     pub(crate) fn take_pending_ping(&mut self, sent: Instant) -> bool {
         let is_asked = self.0.contains(&sent);
         if is_asked {
@@ -46,8 +49,8 @@ impl PendingPings {
 pub(crate) struct ReplayWindow {
     /// When the last valid pong arrived, and the value of `newest` at that time.
     proof: Option<(Instant, u32)>,
-    /// The highest number that the node has used. It is 0 before the first pong, and for libknet, which doesn't number its messages this
-    /// way.
+    /// The highest number that the node has used. It is 0 before the first pong, and for libknet,
+    /// which doesn't number its messages this way.
     newest: u32,
     /// Messages with numbers up to this one are refused.
     refused_up_to: u32,
@@ -71,8 +74,8 @@ impl ReplayWindow {
         self.newest != 0
     }
 
-    /// Handles the node's answer to the ping that was sent at `sent`. `number` is the node's latest message number. Returns true if the
-    /// node has restarted since its last answer.
+    /// Handles the node's answer to the ping that was sent at `sent`. `number` is the node's latest
+    /// message number. Returns true if the node has restarted since its last answer.
     pub(crate) fn on_fresh_pong(&mut self, now: Instant, sent: Instant, number: u32) -> bool {
         let is_same = match self.proof {
             // This pong took a slower path than the last one, so its number may be outdated.
@@ -117,7 +120,8 @@ impl ReplayWindow {
         number.wrapping_sub(self.newest) > AHEAD_MAX
     }
 
-    /// Like [`ReplayWindow::is_surprising`] for a ping, which carries only the lower half of the number.
+    /// Like [`ReplayWindow::is_surprising`] for a ping, which carries only the lower half of the
+    /// number.
     pub(crate) fn is_surprising_seq(&self, seq: u16) -> bool {
         let (_, newest) = split_number(self.newest);
         seq != newest && (seq == 0 || seq.wrapping_sub(newest) > u16::MAX / 2)

@@ -1,8 +1,9 @@
 //! Lets a receiver combine fragments from different retransmissions of one long message.
 //!
-//! A message of 64 KiB has 48 fragments. If a fifth of all packets is lost, one copy in 40,000 arrives whole, and the ring waits for that
-//! copy. So the retransmissions of a long message share one knet sequence number, and each fills the gaps that the earlier copies have
-//! left. The copies are counted, so that each can begin with another fragment.
+//! A message of 64 KiB has 48 fragments. If a fifth of all packets is lost, one copy in 40,000
+//! arrives whole, and the ring waits for that copy. So the retransmissions of a long message share
+//! one knet sequence number, and each fills the gaps that the earlier copies have left. The copies
+//! are counted, so that each can begin with another fragment.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -13,7 +14,8 @@ use ringwright_totem::wire::{Frame, MCAST_HEADER_LEN};
 
 use crate::knet::seen::WINDOW;
 
-/// The number of long messages that are remembered. It exceeds the number that one token can request.
+/// The number of long messages that are remembered. It exceeds the number that one token can
+/// request.
 const MESSAGES_MAX: usize = 64;
 
 /// The retransmissions of one message.
@@ -34,8 +36,9 @@ struct Copies {
 pub(crate) struct Resent(VecDeque<([u8; MCAST_HEADER_LEN], Option<Copies>)>);
 
 impl Resent {
-    /// Returns the knet number for a broadcast message in fragments of `payload` bytes: the number of its last retransmission, or else
-    /// `fresh`. Also returns which retransmission this is, or 0 for the first copy.
+    /// Returns the knet number for a broadcast message in fragments of `payload` bytes: the number
+    /// of its last retransmission, or else `fresh`. Also returns which retransmission this is, or 0
+    /// for the first copy.
     pub(crate) fn number(&mut self, message: &[u8], payload: usize, fresh: u32) -> (u32, u16) {
         let is_long = message.len().div_ceil(payload) >= FRAGMENTS_MIN;
         let Some(head) = message.first_chunk().filter(|_| is_long) else {
@@ -75,8 +78,8 @@ impl Resent {
     }
 }
 
-/// Returns true for the ring's ordered messages. Other frames, such as JOINs, are repeated on purpose, so their copies must not share a
-/// number.
+/// Returns true for the ring's ordered messages. Other frames, such as JOINs, are repeated on
+/// purpose, so their copies must not share a number.
 fn is_ordered(head: &[u8]) -> bool {
     matches!(
         Frame::decode(&Bytes::copy_from_slice(head)),

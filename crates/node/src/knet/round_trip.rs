@@ -1,9 +1,10 @@
-//! Estimates a link's round-trip time from its recent pongs. The link's timers use the estimate to decide when a pong is late.
+//! Estimates a link's round-trip time from its recent pongs. The link's timers use the estimate to
+//! decide when a pong is late.
 
 use core::time::Duration;
 
-/// A smoothed round trip and its deviation, weighted as in RFC 6298. The mean that tools show covers half an hour, so it misses a queue
-/// or a busy machine.
+/// A smoothed round trip and its deviation, weighted as in RFC 6298. The mean that tools show
+/// covers half an hour, so it misses a queue or a busy machine.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RoundTrip {
     /// The moving average of the round-trip time.

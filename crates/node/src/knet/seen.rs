@@ -1,15 +1,15 @@
 //! The filter for duplicates: a message may arrive over several links, and is only delivered once.
 //!
-//! This is not the protection against replays, which is in `fresh`. When in doubt, a message counts as new: the ring ignores what it
-//! already has, but nothing may keep a live node's messages out.
+//! This is not the protection against replays, which is in `fresh`. When in doubt, a message counts
+//! as new: the ring ignores what it already has, but nothing may keep a live node's messages out.
 
 /// Size of the window, as in libknet.
 pub(crate) const WINDOW: u16 = 4096;
 
 /// How much older than the newest a ping may be, in nanoseconds, because it took another link.
 const LATE_MAX: i128 = 1_000_000_000;
-/// libknet sends pings and messages from several threads, so a newer ping may carry a slightly lower sequence number. A drop by less than
-/// this is no restart.
+/// libknet sends pings and messages from several threads, so a newer ping may carry a slightly
+/// lower sequence number. A drop by less than this is no restart.
 const RACE_MAX: u16 = 5;
 
 /// A set of the last [`WINDOW`] numbers.
@@ -65,7 +65,8 @@ impl Default for Seen {
 }
 
 impl Seen {
-    /// Returns true if a message hasn't been delivered. If its number is outside the window, the window moves there.
+    /// Returns true if a message hasn't been delivered. If its number is outside the window, the
+    /// window moves there.
     pub(crate) fn is_new(&mut self, seq: u16) -> bool {
         self.advance_to(seq);
         !self.delivered.has(seq)
@@ -83,7 +84,8 @@ impl Seen {
         is_first
     }
 
-    /// Handles the time and the sequence number in a ping. The time only serves to ignore pings that a newer ping has overtaken.
+    /// Handles the time and the sequence number in a ping. The time only serves to ignore pings
+    /// that a newer ping has overtaken.
     pub(crate) fn on_ping(&mut self, time: i128, seq: u16) {
         let (newest, before) = self.ping.unwrap_or((time, seq));
         if (1..LATE_MAX).contains(&(newest - time)) {
@@ -154,7 +156,8 @@ mod tests {
         seen.on_ping(9 * LATE_MAX, 69);
         seen.on_ping(9 * LATE_MAX - 1, 0);
         assert!(!take(&mut seen, 3), "the ping was overtaken");
-        // After a restart, libknet 1.25 numbers its messages from 0. Newer versions begin somewhat higher.
+        // After a restart, libknet 1.25 numbers its messages from 0. Newer versions begin somewhat
+        // higher.
         for (seconds, seq) in [(10, 2), (11, 0), (1, 0)] {
             seen.on_ping(seconds * LATE_MAX, seq);
             assert!(take(&mut seen, 3), "at {seconds}");

@@ -103,7 +103,8 @@ pub struct LinkStats {
     pub ups: u64,
     /// Number of times the link went down.
     pub downs: u64,
-    /// Undecryptable datagrams from the node's address since the link last came up: the node has another key, cipher or hash.
+    /// Undecryptable datagrams from the node's address since the link last came up: the node has
+    /// another key, cipher or hash.
     pub unreadable: u64,
 }
 
@@ -158,7 +159,8 @@ pub struct Stats {
 }
 
 impl Stats {
-    /// Returns the number of datagrams dropped because their sender, or its address, isn't configured.
+    /// Returns the number of datagrams dropped because their sender, or its address, isn't
+    /// configured.
     #[must_use]
     pub fn unlisted(&self) -> u64 {
         let kinds = [DropReason::Node, DropReason::Address];

@@ -224,8 +224,9 @@ impl Node {
         times.into_iter().flatten().min().filter(|_| !self.has_left)
     }
 
-    /// Returns the members and the quorum, as in the last [`Event::Members`](crate::Event::Members).
-    /// After [`Output::Left`], there are no members and no quorum.
+    /// Returns the members and the quorum, as in the last
+    /// [`Event::Members`](crate::Event::Members). After [`Output::Left`], there are no members and
+    /// no quorum.
     #[must_use]
     pub fn members(&self) -> &Members {
         &self.members
@@ -243,7 +244,8 @@ impl Node {
 
     fn multicast(&mut self, payload: &[u8]) -> Result<(), InputError> {
         let group = self.group.clone().ok_or(InputError::NoGroup)?;
-        // A node that is alone would deliver the message at once, and such deliveries would pile up behind the write.
+        // A node that is alone would deliver the message at once, and such deliveries would pile up
+        // behind the write.
         if self.is_ring_blocked() {
             return Err(InputError::Busy);
         }

@@ -1,4 +1,5 @@
-//! The part of [`Node`] that only exists with the feature `resources`: it connects the [`Supervisor`] with the resource manager.
+//! The part of [`Node`] that only exists with the feature `resources`: it connects the
+//! [`Supervisor`] with the resource manager.
 
 use alloc::boxed::Box;
 use core::time::Duration;

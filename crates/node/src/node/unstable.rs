@@ -1,5 +1,5 @@
-//! The methods of [`Node`] for ringwright's own event loop, daemon and simulators: several processes
-//! and links, reloads, votes, and the journal.
+//! The methods of [`Node`] for ringwright's own event loop, daemon and simulators: several
+//! processes and links, reloads, votes, and the journal.
 
 use ringwright_totem::{Input as RingInput, Instant, Rejected};
 

@@ -1,7 +1,8 @@
 //! One resource on this node.
 //!
-//! The resource manager was made for addresses, which the kernel removes when their lease ends, and for agents, which can be killed. A
-//! program's resource has neither property. This module makes up for that: it runs one task at a time, and follows each start by a stop.
+//! The resource manager was made for addresses, which the kernel removes when their lease ends, and
+//! for agents, which can be killed. A program's resource has neither property. This module makes up
+//! for that: it runs one task at a time, and follows each start by a stop.
 
 use alloc::collections::VecDeque;
 use alloc::string::{String, ToString};
@@ -54,7 +55,8 @@ pub(super) fn exit_status(outcome: &Outcome) -> ocf::Outcome {
     }
 }
 
-/// Returns the result of an action on a resource that this node doesn't declare. The scheduler then keeps the resource off this node.
+/// Returns the result of an action on a resource that this node doesn't declare. The scheduler then
+/// keeps the resource off this node.
 pub(super) fn undeclared(operation: Operation) -> ocf::Outcome {
     match operation {
         Operation::Stop => ocf::Outcome::done(ExitCode::Ok),
@@ -63,7 +65,8 @@ pub(super) fn undeclared(operation: Operation) -> ocf::Outcome {
     }
 }
 
-/// Returns the result of an action that the end of the lease has overtaken. The manager counts no failure for it.
+/// Returns the result of an action that the end of the lease has overtaken. The manager counts no
+/// failure for it.
 fn too_late() -> ocf::Outcome {
     ocf::Outcome::failed(Execution::Cancelled, ExitCode::Error, "the lease has ended")
 }
@@ -75,7 +78,8 @@ struct RunningTask {
     id: TaskId,
     /// A start, a stop or a monitor.
     operation: Operation,
-    /// The manager's request that the task's result answers; `None` if the manager doesn't wait for the task.
+    /// The manager's request that the task's result answers; `None` if the manager doesn't wait for
+    /// the task.
     attempt: Option<AttemptId>,
     /// When the task's timeout ends.
     deadline: Duration,
@@ -197,7 +201,8 @@ impl LocalResource {
         } else if is_leased && self.until <= Some(now) {
             status = too_late();
         } else if is_leased && *outcome != Outcome::Ok {
-            // The members may now conclude that the resource is gone, and start it elsewhere without waiting for this lease.
+            // The members may now conclude that the resource is gone, and start it elsewhere
+            // without waiting for this lease.
             self.set_lease(None, effects);
         }
         if let Some(attempt) = task.attempt {
@@ -231,7 +236,8 @@ impl LocalResource {
         if self.running.is_none() && is_leased && self.needs_stop && self.until.is_none() {
             self.begin(now, Operation::Stop, None, 0, effects);
         }
-        // Behind a task that hangs, actions are answered without the program, so that the resource can move to another node.
+        // Behind a task that hangs, actions are answered without the program, so that the resource
+        // can move to another node.
         if self
             .running
             .as_ref()
@@ -266,7 +272,8 @@ impl LocalResource {
     fn answer_without_task(&self, now: Duration, action: &Action) -> Option<ocf::Outcome> {
         let (is_leased, hangs) = (self.declared.is_leased, self.running.is_some());
         Some(match action.operation {
-            // Another node's declaration is in force, and has another kind of resource under this name.
+            // Another node's declaration is in force, and has another kind of resource under this
+            // name.
             Operation::Start
                 if action.lease.is_some() != is_leased
                     || action.agent.to_string() != self.declared.agent() =>

@@ -1,4 +1,5 @@
-//! The resources of a program, between that program and the resource manager. The crate `ringwright` uses this code too.
+//! The resources of a program, between that program and the resource manager. The crate
+//! `ringwright` uses this code too.
 //!
 //! `union` turns the declarations of all members into the manager's configuration, which
 //! `publisher` submits. `supervisor` answers the manager's requests, with a `local` state machine

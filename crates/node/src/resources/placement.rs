@@ -74,7 +74,8 @@ fn failure_of(
 }
 
 impl Placement {
-    /// Derives the placement of the cluster's resources, and of the resources that this node has `declared`.
+    /// Derives the placement of the cluster's resources, and of the resources that this node has
+    /// `declared`.
     pub(super) fn new<'a>(manager: &'a Manager, declared: impl Iterator<Item = &'a str>) -> Self {
         let node_of = |name: &str| {
             let holder = members(manager).find(|(_, status)| runs(status, name));
@@ -104,7 +105,8 @@ impl Placement {
     }
 }
 
-/// Why a resource is where it is. `Display` shows it as below. The wording may change in any release.
+/// Why a resource is where it is. `Display` shows it as below. The wording may change in any
+/// release.
 ///
 /// ```text
 /// worker runs on node 2
@@ -114,10 +116,11 @@ impl Placement {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Explanation {
-    /// Where the resource runs, or what it waits for, in one line. Only the node that is about to start it knows of a wait for leases or
-    /// for the network.
+    /// Where the resource runs, or what it waits for, in one line. Only the node that is about to
+    /// start it knows of a wait for leases or for the network.
     pub summary: String,
-    /// For each node's id, what speaks for and against that node: its state, the resource's last failure there, and scores.
+    /// For each node's id, what speaks for and against that node: its state, the resource's last
+    /// failure there, and scores.
     pub nodes: BTreeMap<NodeId, Vec<String>>,
 }
 
@@ -177,7 +180,8 @@ pub fn explain(stack: &Stack, placement: &Placement, resource: &str) -> Option<E
     })
 }
 
-/// Says where a resource runs, which is on `node`, and what its next step among the scheduler's `changes` waits for.
+/// Says where a resource runs, which is on `node`, and what its next step among the scheduler's
+/// `changes` waits for.
 fn summary(
     manager: &Manager,
     is_quorate: bool,

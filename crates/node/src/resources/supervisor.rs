@@ -53,7 +53,8 @@ pub struct Supervisor {
     review_at: Option<Duration>,
     /// The placement, as last reported.
     placement: Placement,
-    /// The version of the shared state that `placement` was derived from; `None` if something else may have changed the placement.
+    /// The version of the shared state that `placement` was derived from; `None` if something else
+    /// may have changed the placement.
     reported: Option<manager::CibVersion>,
     /// The queues to the program and to the manager.
     effects: Effects,
@@ -282,7 +283,8 @@ impl Supervisor {
         self.publisher.gate(manager)
     }
 
-    /// Makes [`Self::on_output`] return the requests for floating addresses. By default they become tasks, as a simulation needs it.
+    /// Makes [`Self::on_output`] return the requests for floating addresses. By default they become
+    /// tasks, as a simulation needs it.
     pub fn leave_addresses_to_caller(&mut self) {
         self.addresses.extend(
             self.resources
@@ -352,7 +354,8 @@ impl Supervisor {
 
     fn on_action(&mut self, now: Duration, action: Action, manager: &Manager) {
         if let Some(local) = self.resources.get_mut(&action.resource) {
-            // Each quorate ring has a higher term than the rings before it, and within a ring, a resource only moves by a new transition.
+            // Each quorate ring has a higher term than the rings before it, and within a ring, a
+            // resource only moves by a new transition.
             let shared = manager.shared();
             if action.operation == Operation::Start && shared.config.term() > u32::MAX.into() {
                 let why = "the ring's sequence number is too high for a fencing token";
@@ -430,7 +433,8 @@ impl Supervisor {
         }
     }
 
-    /// Returns the next input for the manager. Carry out all outputs first, because the input may confirm that a lease has ended.
+    /// Returns the next input for the manager. Carry out all outputs first, because the input may
+    /// confirm that a lease has ended.
     pub fn poll_input(&mut self, now: Duration, manager: &Manager) -> Option<manager::Input> {
         if self.effects.answers.is_empty() {
             self.resources
@@ -460,7 +464,8 @@ impl Supervisor {
         self.effects.outputs.pop_front()
     }
 
-    /// Returns when [`Self::poll_input`] has work at the latest. A refused change needs no timer, because the token keeps the node awake.
+    /// Returns when [`Self::poll_input`] has work at the latest. A refused change needs no timer,
+    /// because the token keeps the node awake.
     #[must_use]
     pub fn poll_timeout(&self) -> Option<Duration> {
         self.resources

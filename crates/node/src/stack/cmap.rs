@@ -1,4 +1,5 @@
-//! The node's state as keys, types and values of corosync's configuration map, as `corosync-cmapctl` shows them.
+//! The node's state as keys, types and values of corosync's configuration map, as
+//! `corosync-cmapctl` shows them.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -20,10 +21,11 @@ pub type Cmap = BTreeMap<String, Value>;
 const SERVICES: [(u16, &str); 4] = [(0, "cmap"), (2, "cpg"), (3, "quorum"), (5, "votequorum")];
 
 impl Stack {
-    /// Returns the `runtime` and `internal_configuration` keys. The caller adds the keys from corosync.conf.
+    /// Returns the `runtime` and `internal_configuration` keys. The caller adds the keys from
+    /// corosync.conf.
     ///
-    /// Source: the key listing of corosync 3.1.7. Omitted are message counts of the services, and keys of services that don't
-    /// exist here (cfg, pload, mon, wd).
+    /// Source: the key listing of corosync 3.1.7. Omitted are message counts of the services, and
+    /// keys of services that don't exist here (cfg, pload, mon, wd).
     #[must_use]
     pub fn cmap(&self) -> Cmap {
         let mut cmap = Cmap::new();
@@ -48,8 +50,8 @@ impl Stack {
 
     /// Returns the keys of the `stats` map: the ring's counters.
     ///
-    /// Besides corosync's there are `malformed`, `unlisted` and `implausible`, which add up to `rx_msg_dropped`. The
-    /// caller adds what needs a clock or a socket.
+    /// Besides corosync's there are `malformed`, `unlisted` and `implausible`, which add up to
+    /// `rx_msg_dropped`. The caller adds what needs a clock or a socket.
     #[must_use]
     pub fn cmap_stats(&self) -> Cmap {
         let stats = self.engine().ring().stats();

@@ -1,4 +1,5 @@
-//! What a node remembers about each current or former member of its ring. `corosync-cmapctl` and `ringwright status` show these records.
+//! What a node remembers about each current or former member of its ring. `corosync-cmapctl` and
+//! `ringwright status` show these records.
 
 /// Membership state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -238,7 +238,8 @@ impl Stack {
         self.coordinator.is_some()
     }
 
-    /// Checks the invariants of the ring, the replicas and the leases. This takes long, so it is meant for simulations.
+    /// Checks the invariants of the ring, the replicas and the leases. This takes long, so it is
+    /// meant for simulations.
     ///
     /// # Panics
     /// If an invariant doesn't hold, which is a bug.
@@ -255,7 +256,8 @@ impl Stack {
         &self.members
     }
 
-    /// Returns true if this partition may act, as last published. Always true without a quorum provider.
+    /// Returns true if this partition may act, as last published. Always true without a quorum
+    /// provider.
     #[must_use]
     pub fn is_quorate(&self) -> bool {
         self.quorate
@@ -312,7 +314,8 @@ impl Stack {
         }
     }
 
-    /// Passes outputs between the protocol, the coordinator and the manager until none has any left.
+    /// Passes outputs between the protocol, the coordinator and the manager until none has any
+    /// left.
     fn take_outputs(&mut self, now: Instant) {
         loop {
             while let Some(output) = self.engine.poll_output() {
@@ -331,7 +334,8 @@ impl Stack {
                     resources.take_outputs(&mut self.outputs);
                 }
             }
-            // Nothing follows `Output::Left`: a caller stops there, so its journal would lack the later outputs that a replay finds.
+            // Nothing follows `Output::Left`: a caller stops there, so its journal would lack the
+            // later outputs that a replay finds.
             let coordinates = self.coordinator.is_some() && !self.engine.has_left();
             let mut has_fed_ring = coordinates && self.drain_coordinator(now);
             if let Some(resources) = &mut self.resources {

@@ -20,7 +20,8 @@ fn recorded(network: &Network) -> Vec<Datagram> {
         .collect()
 }
 
-/// Tells node 1 that the port of node 2 is closed. Like an ICMP error, the report quotes node 1's last datagram.
+/// Tells node 1 that the port of node 2 is closed. Like an ICMP error, the report quotes node 1's
+/// last datagram.
 fn refuse(network: &mut Network, link: u8) {
     let last = network.log.iter().rfind(|datagram| datagram.from == 1);
     let (to, quoted) = (address(2, link), &last.unwrap().bytes.clone());
@@ -77,7 +78,8 @@ fn datagrams_of_an_earlier_process_neither_arrive_nor_keep_the_new_one_out() {
         network.run(MILLIS);
     }
     let old = recorded(&network);
-    // First the sender restarts. Then the receiver restarts, and so forgets which datagrams it has seen.
+    // First the sender restarts. Then the receiver restarts, and so forgets which datagrams it has
+    // seen.
     for restarted in [2, 1] {
         network.restart(restarted, Some(&secret()));
         network.run(MILLIS * 500);

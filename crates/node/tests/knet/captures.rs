@@ -60,7 +60,8 @@ fn every_clear_packet_encodes_to_the_same_bytes() {
     assert!(kinds.iter().all(|&count| count > 5), "{kinds:?}");
 }
 
-/// A crypto provider that returns the salt of a recorded packet. This works because salts are generated with a cipher that has no hash.
+/// A crypto provider that returns the salt of a recorded packet. This works because salts are
+/// generated with a cipher that has no hash.
 #[derive(Debug, Default)]
 struct Recorded(Arc<Mutex<[u8; 16]>>);
 

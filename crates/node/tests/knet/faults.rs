@@ -383,7 +383,8 @@ fn a_dead_node_is_never_reported_as_relayed() {
     };
 }
 
-/// Starts three nodes, of which node 3 pings as slowly as libknet does. Runs until node 1's links could have come up.
+/// Starts three nodes, of which node 3 pings as slowly as libknet does. Runs until node 1's links
+/// could have come up.
 fn with_slow_peer() -> Network {
     let mut network = Network::new(3, 1, None);
     network.slow = Some((3, BTreeMap::new()));

@@ -79,7 +79,8 @@ pub(crate) struct Network {
     pub(crate) mtu: usize,
     pub(crate) delivered: Vec<(Instant, u32, String)>,
     pub(crate) events: Vec<(Instant, u32, Event)>,
-    /// Each answer that arrived through a relay: the node that received it, and the node that answered.
+    /// Each answer that arrived through a relay: the node that received it, and the node that
+    /// answered.
     pub(crate) alive: Vec<(u32, NodeId)>,
     /// Each report that a peer's process has ended: the time, the reporting node, and the peer.
     pub(crate) gone: Vec<(Instant, u32, NodeId)>,
@@ -87,8 +88,8 @@ pub(crate) struct Network {
     pub(crate) restarted: Vec<(u32, NodeId)>,
     /// Additional latency of all datagrams.
     pub(crate) delay: Duration,
-    /// A node whose pings are limited to two per second and peer, with the time at which its next ping to each peer may pass. Works only
-    /// without a cipher.
+    /// A node whose pings are limited to two per second and peer, with the time at which its next
+    /// ping to each peer may pass. Works only without a cipher.
     pub(crate) slow: Option<(u32, BTreeMap<u32, Instant>)>,
     /// All datagrams sent.
     pub(crate) log: Vec<Datagram>,

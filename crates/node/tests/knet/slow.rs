@@ -5,7 +5,8 @@ use ringwright_totem::Target;
 
 use crate::network::{MILLIS, Network};
 
-/// Lets every node send a message every 10 ms. Returns the number of pings, and of datagrams that were resent or relayed.
+/// Lets every node send a message every 10 ms. Returns the number of pings, and of datagrams that
+/// were resent or relayed.
 fn talk(network: &mut Network, millis: u32) -> (u64, u64) {
     let count = |network: &Network| {
         let nodes = || network.nodes.values();

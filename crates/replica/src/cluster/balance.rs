@@ -7,7 +7,8 @@ use ringwright_map::VecMap;
 
 use crate::cluster::format::Item;
 
-/// One call of [`balance`] makes at most this many moves for each item. The next call continues from there.
+/// One call of [`balance`] makes at most this many moves for each item. The next call continues
+/// from there.
 const MOVES_FACTOR: usize = 4;
 
 /// The number of items whose target each node is.

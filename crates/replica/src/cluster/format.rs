@@ -1,6 +1,8 @@
-//! Every type of this crate that is stored or sent: the registry, its commands and their replies, and the datagrams about leases.
+//! Every type of this crate that is stored or sent: the registry, its commands and their replies,
+//! and the datagrams about leases.
 //!
-//! Any change of these types needs a new `FORMAT` in `ringwright-replica`. A test compares them with their recorded layout.
+//! Any change of these types needs a new `FORMAT` in `ringwright-replica`. A test compares them
+//! with their recorded layout.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -17,7 +19,8 @@ pub enum Role {
     Learner,
     /// The peer votes, and may own items.
     Voter,
-    /// The peer has been removed, but still votes until the remaining voters have a running majority, and no replica needs it.
+    /// The peer has been removed, but still votes until the remaining voters have a running
+    /// majority, and no replica needs it.
     Leaving,
 }
 
@@ -30,8 +33,8 @@ pub struct Peer {
     pub role: Role,
     /// The identity of the peer's disk; `None` until the peer has run.
     pub disk: Option<u64>,
-    /// The nodes with which the peer would found a new cluster after losing its disk. Empty if it only founds a cluster on request, or
-    /// hasn't run yet.
+    /// The nodes with which the peer would found a new cluster after losing its disk. Empty if it
+    /// only founds a cluster on request, or hasn't run yet.
     pub(crate) listed: BTreeSet<u32>,
 }
 
@@ -42,8 +45,8 @@ pub struct Profile {
     pub address: String,
     /// The peers that the process was started with.
     pub listed: BTreeSet<u32>,
-    /// True if the process would found a cluster with the `listed` peers, without an operator's request, once all of them had lost their
-    /// disks.
+    /// True if the process would found a cluster with the `listed` peers, without an operator's
+    /// request, once all of them had lost their disks.
     pub founds_by_itself: bool,
     /// The identity of the process's disk.
     pub disk: u64,
@@ -64,7 +67,8 @@ pub(crate) struct Process {
     pub(crate) profile: Profile,
     /// The longest lease that a voter grants to the process.
     pub(crate) lease: Duration,
-    /// `None` while the process runs. Once it is given up, the voters that have reported the end of their grants to it.
+    /// `None` while the process runs. Once it is given up, the voters that have reported the end of
+    /// their grants to it.
     pub(crate) lapsed: Option<BTreeSet<u32>>,
 }
 
@@ -72,13 +76,15 @@ pub(crate) struct Process {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Command {
-    /// A node has a new process, or its process has a new profile or lease length. The node's earlier processes are given up.
+    /// A node has a new process, or its process has a new profile or lease length. The node's
+    /// earlier processes are given up.
     Join {
         /// The process's node.
         node: u32,
         /// The random number that identifies the process.
         nonce: u64,
-        /// A lower bound for new fencing tokens, from the time of day. Tokens thus rise even after all state was lost.
+        /// A lower bound for new fencing tokens, from the time of day. Tokens thus rise even after
+        /// all state was lost.
         token_min: u64,
         /// The length of the leases that the process asks for.
         lease: Duration,
@@ -87,7 +93,8 @@ pub enum Command {
     },
     /// The process with this number has released everything, and ends.
     Leave(u64),
-    /// The grants of voter `by`, with this `disk`, to a `process` have ended, and the voter makes no more.
+    /// The grants of voter `by`, with this `disk`, to a `process` have ended, and the voter makes
+    /// no more.
     Lapsed { process: u64, by: u32, disk: u64 },
     /// The grants that voter `by`, with this `disk`, made before this `epoch` have ended.
     EarlierGrantsEnded { epoch: u64, by: u32, disk: u64 },
@@ -116,8 +123,9 @@ pub enum Command {
     Force(BTreeSet<u32>),
     /// Changes the record of the program's replica with this name.
     Replica(String, ReplicaChange),
-    /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this cluster's tokens are already higher, they
-    /// continue from `token_min`, and all items get new tokens.
+    /// A backup was restored from a cluster whose fencing tokens had reached `above`. Unless this
+    /// cluster's tokens are already higher, they continue from `token_min`, and all items get new
+    /// tokens.
     RaiseTokens { above: u64, token_min: u64 },
 }
 
@@ -141,14 +149,16 @@ pub enum Refusal {
     Needed(u32),
     /// The given node is no candidate for the item, or the item has another owner by now.
     NoCandidate(u32),
-    /// The given node and all nodes on its list were started with the same short list of peers, which would no longer be a majority of the
-    /// cluster. If these nodes lost their disks, they would found a second cluster beside the first.
+    /// The given node and all nodes on its list were started with the same short list of peers,
+    /// which would no longer be a majority of the cluster. If these nodes lost their disks, they
+    /// would found a second cluster beside the first.
     Outgrown(u32),
     /// The peers have changed since the operator has seen them.
     Outdated,
 }
 
-/// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in one order.
+/// Who belongs to the cluster, and who owns what. All nodes apply the same [`Command`]s to it, in
+/// one order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Registry {
     /// The nodes of the cluster, by id.
@@ -159,8 +169,8 @@ pub struct Registry {
     pub(crate) epoch: u64,
     /// The voters that have reported the end of all their grants from before the present epoch.
     pub(crate) epoch_confirmed_by: BTreeSet<u32>,
-    /// The voters whose disks have changed since the last epoch was confirmed. Their reports say nothing about the grants of their old
-    /// disks.
+    /// The voters whose disks have changed since the last epoch was confirmed. Their reports say
+    /// nothing about the grants of their old disks.
     pub(crate) replaced: BTreeSet<u32>,
     /// The program's replicas.
     pub(crate) replicas: Replicas,
@@ -168,7 +178,8 @@ pub struct Registry {
     pub(crate) processes: VecMap<u64, Process>,
     /// The leaderships and the sets of shards, by name.
     pub(crate) groups: VecMap<String, Group>,
-    /// The last fencing token that was given out. The numbers of processes come from the same counter.
+    /// The last fencing token that was given out. The numbers of processes come from the same
+    /// counter.
     pub(crate) token: u64,
 }
 
@@ -177,7 +188,8 @@ pub struct Registry {
 pub struct CreatedReplica {
     /// The random number that all logs of the replica share.
     pub history: u64,
-    /// The replica's first voters, each with the identity of its disk; `None` for a voter that was absent.
+    /// The replica's first voters, each with the identity of its disk; `None` for a voter that was
+    /// absent.
     pub voters: Vec<(u32, Option<u64>)>,
     /// True if the replica has no files, so that it depends on no disk.
     pub is_in_memory: bool,
@@ -196,7 +208,8 @@ pub struct CreatedReplica {
 pub enum ReplicaChange {
     /// The replica exists.
     Create {
-        /// The history of the record that is replaced, or `None` for a new replica. The change does nothing if that doesn't match.
+        /// The history of the record that is replaced, or `None` for a new replica. The change does
+        /// nothing if that doesn't match.
         replaces: Option<u64>,
         /// See [`CreatedReplica::history`].
         history: u64,
@@ -240,7 +253,8 @@ pub type Candidacy = Vec<Vec<u8>>;
 pub struct Owner {
     /// The owner's node.
     pub node: u32,
-    /// The fencing token: a number that is higher than the token of every earlier owner of any item.
+    /// The fencing token: a number that is higher than the token of every earlier owner of any
+    /// item.
     pub token: u64,
     /// The registry's number for the owner's process.
     pub(crate) process: u64,
@@ -264,7 +278,8 @@ pub(crate) struct Item {
 pub(crate) struct Candidate {
     /// The registry's number for the process.
     pub(crate) process: u64,
-    /// The process's own number for its candidacy, by which it sees that the registry has the latest one.
+    /// The process's own number for its candidacy, by which it sees that the registry has the
+    /// latest one.
     pub(crate) version: u64,
 }
 

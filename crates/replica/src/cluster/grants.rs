@@ -1,5 +1,6 @@
-//! The voter's side of a lease. A voter grants leases to the processes that own items. Once its last grant to an absent process has ended,
-//! it reports that to the registry, and never grants that process anything again.
+//! The voter's side of a lease. A voter grants leases to the processes that own items. Once its
+//! last grant to an absent process has ended, it reports that to the registry, and never grants
+//! that process anything again.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,13 +17,15 @@ pub(crate) struct Grants {
     me: u32,
     /// The identity of this node's disk.
     disk: u64,
-    /// When this process started. The previous process of this node may have granted any lease until then.
+    /// When this process started. The previous process of this node may have granted any lease
+    /// until then.
     started: Duration,
     /// When the last grant to each process ends, by the process's number.
     ends: VecMap<u64, Duration>,
     /// The processes that this voter has reported as lapsed, and grants nothing any more.
     closed: BTreeSet<u64>,
-    /// The processes of other nodes that own something, with their nodes. Empty unless this node is a voter.
+    /// The processes of other nodes that own something, with their nodes. Empty unless this node is
+    /// a voter.
     owners: VecMap<u64, u32>,
     /// The present epoch, and when the grants from earlier epochs end.
     epoch: Option<(u64, Duration)>,
@@ -41,7 +44,8 @@ impl Grants {
         }
     }
 
-    /// Returns when this voter's grants to a process end, including any grant from before a restart.
+    /// Returns when this voter's grants to a process end, including any grant from before a
+    /// restart.
     fn grants_end(&self, number: u64, process: &Process) -> Duration {
         let granted = self.ends.get(&number).copied().unwrap_or_default();
         granted.max(self.started + process.lease)
@@ -68,7 +72,8 @@ impl Grants {
         }
     }
 
-    /// Returns the nodes of the owners, each with the time at which this voter's last grant to it ends.
+    /// Returns the nodes of the owners, each with the time at which this voter's last grant to it
+    /// ends.
     pub(crate) fn owners<'a>(
         &'a self,
         registry: &'a Registry,
@@ -97,8 +102,8 @@ impl Grants {
         Some(request)
     }
 
-    /// Returns the reports that this voter owes the registry, each with the earliest time at which it may be made. The processes of nodes
-    /// that aren't among `members` are given up.
+    /// Returns the reports that this voter owes the registry, each with the earliest time at which
+    /// it may be made. The processes of nodes that aren't among `members` are given up.
     fn pending_reports<'a>(
         &'a self,
         registry: &'a Registry,
@@ -141,7 +146,8 @@ impl Grants {
             .min()
     }
 
-    /// Returns the reports that are due now. A process that is reported as lapsed gets no further grant.
+    /// Returns the reports that are due now. A process that is reported as lapsed gets no further
+    /// grant.
     pub(crate) fn due_reports(
         &mut self,
         now: Duration,

@@ -1,5 +1,5 @@
-//! A group of items in the registry: a leadership, or a set of shards. It records which processes are candidates for each item, and which
-//! process owns it.
+//! A group of items in the registry: a leadership, or a set of shards. It records which processes
+//! are candidates for each item, and which process owns it.
 
 use alloc::vec::Vec;
 
@@ -44,8 +44,8 @@ impl Group {
         }
     }
 
-    /// Makes node `to` the target of the item with this fencing token. Returns false if there is no such item, or if the node is no
-    /// candidate for it.
+    /// Makes node `to` the target of the item with this fencing token. Returns false if there is no
+    /// such item, or if the node is no candidate for it.
     pub(crate) fn hand_over(&mut self, token: u64, to: u32) -> bool {
         let is_meant =
             |it: &&mut Item| it.owner.is_some_and(|it| it.token == token) && it.nodes.contains(&to);
@@ -56,8 +56,9 @@ impl Group {
             .is_some()
     }
 
-    /// Rebalances the group among the candidates for which `may_own` is true. Recalls the items that are on the wrong node, and gives each
-    /// free item to its target. `token` is the counter of fencing tokens.
+    /// Rebalances the group among the candidates for which `may_own` is true. Recalls the items
+    /// that are on the wrong node, and gives each free item to its target. `token` is the counter
+    /// of fencing tokens.
     pub(crate) fn rebalance(&mut self, may_own: impl Fn(u32) -> bool, token: &mut u64) {
         self.items
             .retain(|_, it| !it.nodes.is_empty() || it.owner.is_some());

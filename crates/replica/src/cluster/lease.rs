@@ -1,5 +1,6 @@
-//! The holder's side of a lease: a process asks all voters for grants, and holds a lease until the time that a majority has granted. The
-//! length that it asks for adapts to the speed of the network. The voter's side is in `grants`.
+//! The holder's side of a lease: a process asks all voters for grants, and holds a lease until the
+//! time that a majority has granted. The length that it asks for adapts to the speed of the
+//! network. The voter's side is in `grants`.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -10,7 +11,8 @@ use ringwright_map::VecMap;
 
 use crate::cluster::format::Span;
 
-/// The shortest lease. It bounds the time from a dead owner to the next one, and the pause that an owner survives.
+/// The shortest lease. It bounds the time from a dead owner to the next one, and the pause that an
+/// owner survives.
 pub const LEASE_MIN: Duration = Duration::from_millis(350);
 /// A slow network or machine makes a lease no longer than this.
 const GROWTH_MAX: Duration = Duration::from_secs(16);
@@ -22,7 +24,8 @@ const ROUND_TRIPS: u32 = 6;
 const SHRINK_AFTER: Duration = Duration::from_secs(30);
 
 impl Span {
-    /// Returns when the lease ends for its holder. That is 3 % early, because the holder's clock may be slower than a voter's.
+    /// Returns when the lease ends for its holder. That is 3 % early, because the holder's clock
+    /// may be slower than a voter's.
     fn end(self) -> Duration {
         self.asked.saturating_add(self.length * 31 / 32)
     }
@@ -73,8 +76,8 @@ impl Lease {
         }
     }
 
-    /// Sets the length to ask for. A shorter length also cuts the grants so far, because a voter that restarts only knows the present
-    /// length.
+    /// Sets the length to ask for. A shorter length also cuts the grants so far, because a voter
+    /// that restarts only knows the present length.
     fn set_length(&mut self, length: Duration) {
         self.length = length;
         for span in self.grants.values_mut().chain([&mut self.held]) {
@@ -88,7 +91,8 @@ impl Lease {
         self.needed = now;
     }
 
-    /// Forgets the grants so far, because the voters have changed. Grants from different epochs don't add up to a majority.
+    /// Forgets the grants so far, because the voters have changed. Grants from different epochs
+    /// don't add up to a majority.
     pub(crate) fn on_epoch(&mut self) {
         self.grants.clear();
         self.due = Duration::ZERO;
@@ -100,7 +104,8 @@ impl Lease {
         self.held = Span::default();
     }
 
-    /// Returns the next request if it is due. `granted` is the longest lease that the voters grant to this process.
+    /// Returns the next request if it is due. `granted` is the longest lease that the voters grant
+    /// to this process.
     pub(crate) fn next_request(&mut self, now: Duration, granted: Duration) -> Option<Span> {
         if now < self.due {
             return None;

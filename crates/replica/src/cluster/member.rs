@@ -1,7 +1,8 @@
 //! A [`Member`]: one process's part in the cluster.
 //!
-//! It compares what its program wants with the registry, and returns the commands that the registry lacks. It renews its own lease, and
-//! gives the program its items while that lease lasts. As a voter, it also grants leases to the other processes.
+//! It compares what its program wants with the registry, and returns the commands that the registry
+//! lacks. It renews its own lease, and gives the program its items while that lease lasts. As a
+//! voter, it also grants leases to the other processes.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::string::String;
@@ -16,8 +17,9 @@ use crate::cluster::format::{Candidacy, Command, Datagram, Profile, Registry};
 use crate::cluster::grants::Grants;
 use crate::cluster::lease::Lease;
 
-/// If a backup has higher tokens than the time of day explains, tokens jump by a multiple of this: about a year in microseconds. That
-/// also passes the tokens that the lost cluster gave out after the backup.
+/// If a backup has higher tokens than the time of day explains, tokens jump by a multiple of this:
+/// about a year in microseconds. That also passes the tokens that the lost cluster gave out after
+/// the backup.
 const TOKEN_JUMP: u64 = 1 << 45;
 
 /// Something that the caller must do, in order.
@@ -26,7 +28,8 @@ const TOKEN_JUMP: u64 = 1 << 45;
 pub enum Output {
     /// Send this datagram to a node. It may be lost, repeated or late.
     Send(u32, Datagram),
-    /// The program may use an item, until [`Member::valid_until`] or [`Output::Lost`]. Fencing tokens come in ascending order.
+    /// The program may use an item, until [`Member::valid_until`] or [`Output::Lost`]. Fencing
+    /// tokens come in ascending order.
     Won {
         /// The item's group.
         group: String,
@@ -35,7 +38,8 @@ pub enum Output {
         /// The fencing token of this ownership.
         token: u64,
     },
-    /// The item with this fencing token is to move to another node. Call [`Member::release`] once the program no longer uses it.
+    /// The item with this fencing token is to move to another node. Call [`Member::release`] once
+    /// the program no longer uses it.
     Recalled(u64),
     /// The program must no longer use the item with this token.
     Lost(u64, Loss),
@@ -74,7 +78,8 @@ pub enum Fitness {
     Fit,
     /// It is about to get its state. It keeps its candidacies, but makes no new candidacy.
     Starting,
-    /// It can't do their work, or is being drained. Its candidacies are withdrawn, so its items are recalled.
+    /// It can't do their work, or is being drained. Its candidacies are withdrawn, so its items are
+    /// recalled.
     Unfit,
 }
 
@@ -100,7 +105,8 @@ struct HeldItem {
     deadline: Option<Duration>,
 }
 
-/// A process of the cluster. Drain [`Member::poll_output`] after each call. Times are relative to any fixed moment.
+/// A process of the cluster. Drain [`Member::poll_output`] after each call. Times are relative to
+/// any fixed moment.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Member {
@@ -126,15 +132,19 @@ pub struct Member {
     registry: Option<Arc<Registry>>,
     /// The voters in that registry.
     voters: BTreeSet<u32>,
-    /// This process's number in that registry; `None` until it has joined, and after it was given up.
+    /// This process's number in that registry; `None` until it has joined, and after it was given
+    /// up.
     process: Option<u64>,
-    /// The nodes that follow the registry's present term; `None` while this node's copy may be behind.
+    /// The nodes that follow the registry's present term; `None` while this node's copy may be
+    /// behind.
     members: Option<BTreeSet<u32>>,
-    /// The fencing tokens of the items that the registry assigns to this process, each with true if the item is recalled.
+    /// The fencing tokens of the items that the registry assigns to this process, each with true if
+    /// the item is recalled.
     owned: VecMap<u64, bool>,
     /// The items that the program may use now, by fencing token.
     held: VecMap<u64, HeldItem>,
-    /// The highest fencing token that has been considered for the program. No token is given to the program twice.
+    /// The highest fencing token that has been considered for the program. No token is given to the
+    /// program twice.
     issued: u64,
     /// This process's own lease.
     lease: Lease,
@@ -201,8 +211,8 @@ impl Member {
         self.is_hung
     }
 
-    /// Records that the program has restored a backup from a cluster whose fencing tokens had reached `token`. All further tokens will be
-    /// higher.
+    /// Records that the program has restored a backup from a cluster whose fencing tokens had
+    /// reached `token`. All further tokens will be higher.
     pub fn on_restore(&mut self, token: u64) {
         self.restored_token = self.restored_token.max(token);
     }
@@ -217,7 +227,8 @@ impl Member {
         self.lease.length
     }
 
-    /// Sets the shortest lease, if that is more than [`LEASE_MIN`](crate::cluster::LEASE_MIN). Leases grow by themselves when answers are slow.
+    /// Sets the shortest lease, if that is more than [`LEASE_MIN`](crate::cluster::LEASE_MIN).
+    /// Leases grow by themselves when answers are slow.
     pub fn set_least_lease(&mut self, least: Duration) {
         self.lease.set_least(least);
     }
@@ -227,8 +238,8 @@ impl Member {
         self.wanted.get(group).filter(|_| !self.is_hung)
     }
 
-    /// Makes this process a candidate for items of a group, replacing an earlier candidacy. After a recall, the program has `grace` to
-    /// release the item.
+    /// Makes this process a candidate for items of a group, replacing an earlier candidacy. After a
+    /// recall, the program has `grace` to release the item.
     pub fn set_candidacy(&mut self, group: String, candidacy: Candidacy, grace: Duration) {
         self.versions += 1;
         let version = self.versions;
@@ -260,12 +271,14 @@ impl Member {
         self.lose(Loss::Released, |_, _| true);
     }
 
-    /// Returns true once the registry has recorded that this process is leaving, or if the registry can't be told.
+    /// Returns true once the registry has recorded that this process is leaving, or if the registry
+    /// can't be told.
     pub fn has_left(&self) -> bool {
         self.is_leaving && (self.process.is_none() || self.members.is_none())
     }
 
-    /// Passes an up-to-date copy of the registry: it has all that was committed when `members` last changed.
+    /// Passes an up-to-date copy of the registry: it has all that was committed when `members` last
+    /// changed.
     pub fn on_registry(&mut self, now: Duration, registry: Arc<Registry>, members: BTreeSet<u32>) {
         let mut running = registry
             .processes
@@ -293,13 +306,15 @@ impl Member {
         self.on_timeout(now);
     }
 
-    /// Reports that this node's copy of the registry may fall behind, until the next [`Member::on_registry`]. Leases are still renewed.
+    /// Reports that this node's copy of the registry may fall behind, until the next
+    /// [`Member::on_registry`]. Leases are still renewed.
     pub fn on_registry_outdated(&mut self) {
         self.members = None;
     }
 
-    /// Returns the nodes that own something, but have let this voter's grant run out. The caller should find out whether they still run,
-    /// and otherwise remove them from the members. The ring would wait much longer for a paused node.
+    /// Returns the nodes that own something, but have let this voter's grant run out. The caller
+    /// should find out whether they still run, and otherwise remove them from the members. The ring
+    /// would wait much longer for a paused node.
     pub fn overdue(&self, now: Duration) -> BTreeSet<u32> {
         let owners = self.registry.iter().flat_map(|it| self.grants.owners(it));
         owners
@@ -321,7 +336,8 @@ impl Member {
             return;
         };
         if let Some(disk) = datagram.granted_by {
-            // A grant only counts for the present process and epoch, and from the disk that has the vote.
+            // A grant only counts for the present process and epoch, and from the disk that has the
+            // vote.
             if (Some(datagram.process), datagram.epoch) == (self.process, registry.epoch)
                 && registry.has_vote(from, disk)
             {
@@ -387,7 +403,8 @@ impl Member {
         self.issue_assigned_items(now);
     }
 
-    /// Takes from the program all items if the lease has ended, and the recalled items whose grace period is over.
+    /// Takes from the program all items if the lease has ended, and the recalled items whose grace
+    /// period is over.
     fn expire(&mut self, now: Duration) {
         if !self.held.is_empty() && now >= self.lease.end() {
             self.lose(Loss::Lapsed, |_, _| true);
@@ -430,8 +447,9 @@ impl Member {
         for (group, key, owner) in new {
             assert!(now < self.lease.end(), "an item is issued without a lease");
             self.issued = owner.token;
-            // A token that doesn't exceed the highest token of a restored backup is kept from the program. `Command::RaiseTokens` is
-            // about to recall the item, and the item's next owner gets a higher token.
+            // A token that doesn't exceed the highest token of a restored backup is kept from the
+            // program. `Command::RaiseTokens` is about to recall the item, and the item's next
+            // owner gets a higher token.
             if !owner.is_recalled
                 && self.wanted_in(group).is_some()
                 && owner.token > self.restored_token
@@ -474,7 +492,8 @@ impl Member {
         );
     }
 
-    /// Returns the commands that the registry lacks. Apply them in order, and call this again after the next [`Member::on_registry`].
+    /// Returns the commands that the registry lacks. Apply them in order, and call this again after
+    /// the next [`Member::on_registry`].
     ///
     /// `token_min` is a lower bound for new fencing tokens that rises with the time of day.
     pub fn commands(&mut self, now: Duration, token_min: u64) -> Vec<Command> {
@@ -502,8 +521,9 @@ impl Member {
         };
         let above = self.restored_token;
         if registry.last_token() <= above {
-            // The new lower bound is the time of day plus a multiple of `TOKEN_JUMP`, and so rises with the clock. If the same backup is
-            // restored again later, the later cluster's tokens are therefore higher than the present cluster's tokens.
+            // The new lower bound is the time of day plus a multiple of `TOKEN_JUMP`, and so rises
+            // with the clock. If the same backup is restored again later, the later cluster's
+            // tokens are therefore higher than the present cluster's tokens.
             let jumps = above
                 .checked_sub(token_min)
                 .map_or(0, |it| it / TOKEN_JUMP + 2);
@@ -529,7 +549,8 @@ impl Member {
                 });
             }
         }
-        // An item is released in the registry once the program has lost it, or if it was recalled before the program got it.
+        // An item is released in the registry once the program has lost it, or if it was recalled
+        // before the program got it.
         let is_over = |(token, is_recalled): &(&u64, &bool)| {
             !self.held.contains_key(token) && (**is_recalled || **token <= self.issued)
         };

@@ -1,8 +1,9 @@
-//! The [`Registry`]: the replicated state of an embedded cluster, with its peers, their processes, and the owners of leaderships and
-//! shards.
+//! The [`Registry`]: the replicated state of an embedded cluster, with its peers, their processes,
+//! and the owners of leaderships and shards.
 //!
-//! Every node applies the same [`Command`]s in the same order. After each command, the registry takes all steps that have become possible:
-//! it changes a voter, forgets lapsed processes, and assigns free items.
+//! Every node applies the same [`Command`]s in the same order. After each command, the registry
+//! takes all steps that have become possible: it changes a voter, forgets lapsed processes, and
+//! assigns free items.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -57,7 +58,8 @@ impl Registry {
         voting.map(|(node, _)| *node).collect()
     }
 
-    /// Returns the voters that aren't leaving. The program's replicas take these voters first, and a leaving voter goes afterwards.
+    /// Returns the voters that aren't leaving. The program's replicas take these voters first, and
+    /// a leaving voter goes afterwards.
     pub fn staying_voters(&self) -> BTreeSet<u32> {
         let staying = self.peers.iter().filter(|(_, it)| it.role == Role::Voter);
         staying.map(|(node, _)| *node).collect()
@@ -68,7 +70,8 @@ impl Registry {
         self.peer_changes
     }
 
-    /// Returns true if a change of a replica's record is still valid for its node. Other changes are ignored.
+    /// Returns true if a change of a replica's record is still valid for its node. Other changes
+    /// are ignored.
     pub fn accepts(&self, change: &ReplicaChange) -> bool {
         match *change {
             ReplicaChange::Holds { node, disk, .. } => self
@@ -88,7 +91,8 @@ impl Registry {
     /// Returns true if reports from these voters prove that no lease is left.
     pub fn is_quorum(&self, nodes: &BTreeSet<u32>) -> bool {
         let voters = self.voters();
-        // If no majority has kept its disks, as in a cluster of two, the reports of all voters are the most that can be had.
+        // If no majority has kept its disks, as in a cluster of two, the reports of all voters are
+        // the most that can be had.
         is_majority(&(nodes - &self.replaced), &voters) || voters.is_subset(nodes)
     }
 
@@ -128,7 +132,8 @@ impl Registry {
         })
     }
 
-    /// Returns true if no lease from before the present epoch is left, so that the voters may change again.
+    /// Returns true if no lease from before the present epoch is left, so that the voters may
+    /// change again.
     pub(crate) fn is_settled(&self) -> bool {
         self.is_quorum(&self.epoch_confirmed_by)
     }
@@ -307,9 +312,9 @@ impl Registry {
         Ok(())
     }
 
-    /// Returns a peer whose list of first peers could found a cluster, although that list would be no majority of this cluster once node
-    /// `new` is added. A first start needs all listed nodes with the same list, so restarting one of them with a longer list ends the
-    /// danger.
+    /// Returns a peer whose list of first peers could found a cluster, although that list would be
+    /// no majority of this cluster once node `new` is added. A first start needs all listed nodes
+    /// with the same list, so restarting one of them with a longer list ends the danger.
     fn outgrown_by(&self, new: u32) -> Option<u32> {
         let all: BTreeSet<u32> = self.peers.keys().copied().chain([new]).collect();
         let can_found = |list: &BTreeSet<u32>| {
@@ -384,14 +389,16 @@ impl Registry {
         );
     }
 
-    /// Takes all steps that have become possible: changes a voter, forgets lapsed processes, and rebalances the groups.
+    /// Takes all steps that have become possible: changes a voter, forgets lapsed processes, and
+    /// rebalances the groups.
     fn settle(&mut self) {
         if self.is_settled() {
             self.replaced.clear();
             self.change_voter();
         }
         let owners: BTreeSet<u64> = self.owned().map(|(.., owner)| owner.process).collect();
-        // A process that was given up is forgotten once its lease has provably ended, or at once if it owns nothing.
+        // A process that was given up is forgotten once its lease has provably ended, or at once if
+        // it owns nothing.
         let is_over = |(number, it): &(&u64, &Process)| {
             let lapsed = it.lapsed.as_ref();
             lapsed.is_some_and(|by| self.is_quorum(by) || !owners.contains(number))

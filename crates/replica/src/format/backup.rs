@@ -57,7 +57,8 @@ impl Manifest {
     /// # Errors
     /// If the file has another format, is damaged, or is no backup.
     pub fn decode(start: &[u8]) -> Result<Self, Unreadable> {
-        // Builds from before the first format had a header of 56 or 64 bytes that ended with its checksum.
+        // Builds from before the first format had a header of 56 or 64 bytes that ended with its
+        // checksum.
         if [56, 64]
             .into_iter()
             .any(|len| start.get(..len).and_then(verified).is_some())

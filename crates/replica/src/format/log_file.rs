@@ -1,5 +1,5 @@
-//! The file format of a replica's log: batches of records, each synced before the next is written. The numbers are offsets and sizes in
-//! bytes:
+//! The file format of a replica's log: batches of records, each synced before the next is written.
+//! The numbers are offsets and sizes in bytes:
 //!
 //! ```text
 //! batch           0  "rwreplic"   8  length (8)   16  XXH3 of the content (8)   24  the content   then  "end."
@@ -7,17 +7,22 @@
 //! commit marker   0  "rwsealed"   8  zeros (8)    16  XXH3 of no bytes (8)      24  "end."
 //! ```
 //!
-//! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't wait for the file system's journal.
+//! Zeros follow the last batch. Overwriting them doesn't change the file's size, so a sync needn't
+//! wait for the file system's journal.
 //!
-//! A write that was torn by a power failure was never acknowledged, so losing it is harmless. Any other damage may have lost acknowledged
-//! records, and then the log must not vote. The reader tells the two cases apart by these signs:
+//! A write that was torn by a power failure was never acknowledged, so losing it is harmless. Any
+//! other damage may have lost acknowledged records, and then the log must not vote. The reader
+//! tells the two cases apart by these signs:
 //!
-//! * After a batch is synced, a *commit marker* is written behind it, which the next batch overwrites. A broken batch that is followed by a
-//!   marker or by another batch is damaged.
-//! * A torn batch still has zeros at its end, or in a whole sector. A broken batch without such zeros is damaged.
-//! * The file's length is always 4,093 bytes more than a multiple of 4,096. Any other length means that its end was lost.
+//! * After a batch is synced, a *commit marker* is written behind it, which the next batch
+//!   overwrites. A broken batch that is followed by a marker or by another batch is damaged.
+//! * A torn batch still has zeros at its end, or in a whole sector. A broken batch without such
+//!   zeros is damaged.
+//! * The file's length is always 4,093 bytes more than a multiple of 4,096. Any other length means
+//!   that its end was lost.
 //!
-//! The first 26 bytes and the checksum are the same in all formats, so that every release can tell a log of another release from damage.
+//! The first 26 bytes and the checksum are the same in all formats, so that every release can tell
+//! a log of another release from damage.
 
 use alloc::vec::Vec;
 
@@ -54,13 +59,14 @@ struct Frame<'a> {
     len: usize,
 }
 
-/// Returns the checksum of a frame's content. It includes the magic. Otherwise a batch that was torn just after its magic would turn the
-/// commit marker that it overwrites into a valid batch.
+/// Returns the checksum of a frame's content. It includes the magic. Otherwise a batch that was
+/// torn just after its magic would turn the commit marker that it overwrites into a valid batch.
 fn checksum(magic: [u8; 8], content: &[u8]) -> u64 {
     xxh3_64_with_seed(content, u64::from_le_bytes(magic))
 }
 
-/// Returns the frame with this magic at the start of `bytes`; `None` if it is incomplete or damaged.
+/// Returns the frame with this magic at the start of `bytes`; `None` if it is incomplete or
+/// damaged.
 fn frame(magic: [u8; 8], bytes: &[u8]) -> Option<Frame<'_>> {
     let numbers = |bytes: &[u8; 16]| [0, 1].map(|at| u64::from_le_bytes(bytes.as_chunks().0[at]));
     let (head, rest) = bytes.strip_prefix(&magic)?.split_first_chunk()?;
@@ -125,7 +131,8 @@ pub struct Content<'a> {
     pub trust: LogCondition,
 }
 
-/// Replays the content of an intact batch. Returns the identity of the file that the batch was written to.
+/// Replays the content of an intact batch. Returns the identity of the file that the batch was
+/// written to.
 fn replay(content: &[u8], log: &mut Log) -> Result<u64, Unreadable> {
     match content.split_first_chunk::<PREFIX_LEN>() {
         Some((&[0, FORMAT, ref identity @ ..], records)) => {
@@ -141,15 +148,18 @@ fn replay(content: &[u8], log: &mut Log) -> Result<u64, Unreadable> {
             Ok(u64::from_le_bytes(*identity))
         }
         Some((&[0, format, ..], _)) => Err(Unreadable::Format(format)),
-        // Builds from before the first format began with the number of records, which is never zero.
+        // Builds from before the first format began with the number of records, which is never
+        // zero.
         _ => Err(Unreadable::Format(0)),
     }
 }
 
-/// Parses the bytes of the log file with this identity, and judges whether the file is sound, damaged or a copy.
+/// Parses the bytes of the log file with this identity, and judges whether the file is sound,
+/// damaged or a copy.
 ///
 /// # Errors
-/// If a batch has the right checksum, but can't be read. Another release has written that batch, so the file must be left as it is.
+/// If a batch has the right checksum, but can't be read. Another release has written that batch, so
+/// the file must be left as it is.
 pub fn read(bytes: &[u8], identity: u64) -> Result<Content<'_>, Unreadable> {
     let (mut log, mut len, mut written_to) = (Log::default(), 0, None);
     while let Some(frame) = frame(BATCH, &bytes[len..]) {
@@ -166,7 +176,8 @@ pub fn read(bytes: &[u8], identity: u64) -> Result<Content<'_>, Unreadable> {
     let is_cut = bytes.len() as u64 % PAGE != LENGTH_REMAINDER;
     let trust = match written_to {
         Some(_) if is_cut || !is_torn(broken, len) => LogCondition::Damaged,
-        // The first batch can't be torn, because the file only gets its name after that batch is synced.
+        // The first batch can't be torn, because the file only gets its name after that batch is
+        // synced.
         None => LogCondition::Damaged,
         Some(original) if original != identity => LogCondition::Copied,
         Some(_) => LogCondition::Sound,
@@ -180,8 +191,8 @@ pub fn read(bytes: &[u8], identity: u64) -> Result<Content<'_>, Unreadable> {
     })
 }
 
-/// Returns true if `rest`, the bytes after the last complete batch, can be what a power failure has left of the next batch. `offset` is
-/// their position in the file.
+/// Returns true if `rest`, the bytes after the last complete batch, can be what a power failure has
+/// left of the next batch. `offset` is their position in the file.
 fn is_torn(rest: &[u8], offset: usize) -> bool {
     let is_frame = |at: usize| {
         [BATCH, COMMIT_MARKER]
@@ -198,7 +209,8 @@ fn is_torn(rest: &[u8], offset: usize) -> bool {
         .unwrap_or_default();
     let lacks_start =
         rest.starts_with(&COMMIT_MARKER) || rest.get(..BATCH.len()).is_none_or(is_zero);
-    // The batch may be complete but damaged, and be followed by a commit marker that is torn itself.
+    // The batch may be complete but damaged, and be followed by a commit marker that is torn
+    // itself.
     let ends_at = |at: usize| {
         rest[..at].ends_with(END)
             && rest[at..]

@@ -1,5 +1,6 @@
-//! The messages between replicas. A [`Message`] travels in a reliable stream, so it arrives in order, or else the stream begins anew. A
-//! [`Signal`] is a single datagram, which may be lost, but is never queued behind other data.
+//! The messages between replicas. A [`Message`] travels in a reliable stream, so it arrives in
+//! order, or else the stream begins anew. A [`Signal`] is a single datagram, which may be lost, but
+//! is never queued behind other data.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -42,11 +43,13 @@ pub(crate) enum Message {
     Retired(DiskId),
     /// An operator has decided that these voters continue without a majority of the earlier voters.
     Force(BTreeSet<u32>),
-    /// A follower's request to the sequencer, with the number under which the follower was admitted.
+    /// A follower's request to the sequencer, with the number under which the follower was
+    /// admitted.
     Request(u64, Request),
     /// A message that only counts if the receiver follows this term.
     InTerm(Term, TermMessage),
-    /// The next piece of the answer to the [`Fetch`] with this number. Only these messages travel in the bulk stream.
+    /// The next piece of the answer to the [`Fetch`] with this number. Only these messages travel
+    /// in the bulk stream.
     Piece(u64, Piece),
 }
 
@@ -97,7 +100,8 @@ pub(crate) enum Request {
     Stored(u64),
     /// The sender proposes a change of the voters.
     Voters {
-        /// The index of the entry that names the present voters. The change is ignored if another change came first.
+        /// The index of the entry that names the present voters. The change is ignored if another
+        /// change came first.
         after: u64,
         /// The new voters.
         voters: Voters,
@@ -111,7 +115,8 @@ pub(crate) enum Request {
     },
     /// The sender wants the states compared now.
     Compare,
-    /// The sender is so far behind that it has no room for new entries (true), or wants them again (false).
+    /// The sender is so far behind that it has no room for new entries (true), or wants them again
+    /// (false).
     Pause(bool),
     /// The sender has become [ready](crate::Replica::not_ready) (true), or no longer is.
     Ready(bool),
@@ -142,7 +147,8 @@ pub(crate) enum TermMessage {
         /// How many more bytes the donor may send.
         bytes: usize,
     },
-    /// The digest of the sender's state after the entry with this index; `None` if the sender can't compute one.
+    /// The digest of the sender's state after the entry with this index; `None` if the sender can't
+    /// compute one.
     StateDigest(u64, Option<u64>),
 }
 
@@ -190,7 +196,8 @@ pub(crate) struct Signal {
 /// The content of a [`Signal`].
 #[derive(Clone, Debug, Hash, Serialize, Deserialize)]
 pub(crate) enum SignalKind {
-    /// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
+    /// Asks whether the receiver still follows the term. Any member may send a probe, not only the
+    /// sequencer.
     Probe(Probe),
     /// The sender still followed the term when this probe arrived.
     Answer {
@@ -206,10 +213,12 @@ pub(crate) enum SignalKind {
     Digests(Digests),
 }
 
-/// Asks whether the receiver still follows the term. Any member may send a probe, not only the sequencer.
+/// Asks whether the receiver still follows the term. Any member may send a probe, not only the
+/// sequencer.
 #[derive(Clone, Copy, Debug, Hash, Serialize, Deserialize)]
 pub(crate) struct Probe {
-    /// The sender's admission number. It lets the sender tell the answers from answers to an earlier process.
+    /// The sender's admission number. It lets the sender tell the answers from answers to an
+    /// earlier process.
     pub(crate) admission: u64,
     /// When the probe was sent, by its sender's clock.
     pub(crate) sent: Duration,
@@ -279,7 +288,8 @@ pub(crate) struct Hello {
     pub(crate) disk: DiskId,
     /// When that disk last got a vote; `None` if it has never had one.
     pub(crate) generation: Option<Generation>,
-    /// The latest voters known to the member. Before the first term, all members must name the same nodes.
+    /// The latest voters known to the member. Before the first term, all members must name the same
+    /// nodes.
     pub(crate) voters: Voters,
     /// Whether it takes part in a first start.
     pub(crate) consent: Consent,
@@ -307,7 +317,8 @@ pub(crate) struct Proposal {
     pub(crate) history: History,
     /// The proposed term.
     pub(crate) term: Term,
-    /// The sender's last entry, which the term's entries follow. If it has none, the term founds a history.
+    /// The sender's last entry, which the term's entries follow. If it has none, the term founds a
+    /// history.
     pub(crate) last: Position,
     /// The voters of the term.
     pub(crate) voters: Voters,
@@ -322,7 +333,8 @@ pub(crate) struct Fetch {
     pub(crate) number: u64,
     /// The last position of each term in the sender's log.
     pub(crate) ends: Vec<Position>,
-    /// Set if entries don't help the sender, so that it wants a snapshot. The snapshot must reach this index.
+    /// Set if entries don't help the sender, so that it wants a snapshot. The snapshot must reach
+    /// this index.
     pub(crate) snapshot_after: Option<u64>,
     /// The sender has received the entries after this index.
     pub(crate) until: u64,

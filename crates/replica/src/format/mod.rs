@@ -1,7 +1,9 @@
-//! Every type that replicas store or send, and the layouts of their files. No other type's layout is a format.
+//! Every type that replicas store or send, and the layouts of their files. No other type's layout
+//! is a format.
 //!
-//! Values are encoded with postcard, which names neither fields nor variants. So any change of these types needs a new [`FORMAT`]. The same
-//! number covers the module `format` of `ringwright-replica`, whose types travel in the registry's commands and snapshots. The tests
+//! Values are encoded with postcard, which names neither fields nor variants. So any change of
+//! these types needs a new [`FORMAT`]. The same number covers the module `format` of
+//! `ringwright-replica`, whose types travel in the registry's commands and snapshots. The tests
 //! compare both modules with their recorded layouts.
 
 pub mod backup;
@@ -50,8 +52,8 @@ impl fmt::Display for Unreadable {
 
 impl core::error::Error for Unreadable {}
 
-/// The kinds of file besides the log. In all formats, each begins with 8 bytes for its kind, one byte for its format, and 7 bytes of the
-/// XXH3 of these 9 bytes.
+/// The kinds of file besides the log. In all formats, each begins with 8 bytes for its kind, one
+/// byte for its format, and 7 bytes of the XXH3 of these 9 bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
     /// The program's state follows. The log has its length, its checksum and its version.

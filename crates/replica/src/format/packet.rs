@@ -1,4 +1,5 @@
-//! The datagrams between replicas, which carry the [streams](crate::stream) of messages, and signals.
+//! The datagrams between replicas, which carry the [streams](crate::stream) of messages, and
+//! signals.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -10,7 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::message::Signal;
 
-/// A part of a datagram. A datagram has one frame after the other, so all replicas of a node share datagrams.
+/// A part of a datagram. A datagram has one frame after the other, so all replicas of a node share
+/// datagrams.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Frame {
     /// Asks the receiving node for a prompt answer.
@@ -26,10 +28,12 @@ pub(crate) enum Frame {
     Pong {
         /// The time in the ping.
         sent: Duration,
-        /// For each node that the ping has named, the sum of that node's delays in the latest rounds of the answering node.
+        /// For each node that the ping has named, the sum of that node's delays in the latest
+        /// rounds of the answering node.
         delays: VecMap<u32, Duration>,
     },
-    /// A packet for the replica with this [channel](crate::Config::with_name), in little-endian order.
+    /// A packet for the replica with this [channel](crate::Config::with_name), in little-endian
+    /// order.
     Replica([u8; 8], Body),
 }
 
@@ -51,7 +55,8 @@ pub(crate) enum Body {
 pub(crate) enum Lane {
     /// Elections, commands and new entries.
     Main,
-    /// Snapshots and old entries, which get the part of the congestion window that the main streams leave.
+    /// Snapshots and old entries, which get the part of the congestion window that the main streams
+    /// leave.
     Bulk,
 }
 
@@ -94,6 +99,7 @@ pub(crate) struct Ack {
     pub(crate) echo: Duration,
     /// The time from the arrival of that segment until this acknowledgement.
     pub(crate) delay: Duration,
-    /// The longest time by which a segment has arrived after a later segment, since the last acknowledgement.
+    /// The longest time by which a segment has arrived after a later segment, since the last
+    /// acknowledgement.
     pub(crate) reordering: Duration,
 }

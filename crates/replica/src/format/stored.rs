@@ -9,13 +9,16 @@ use bytes::Bytes;
 use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
-/// The identity of a log: a random number that is drawn when the log is created, or when it turns out to be a copy or damaged.
+/// The identity of a log: a random number that is drawn when the log is created, or when it turns
+/// out to be a copy or damaged.
 pub type DiskId = u64;
 
-/// Dates a change of the voters. Later changes have greater generations, even after an operator has forced a shorter log to go on.
+/// Dates a change of the voters. Later changes have greater generations, even after an operator has
+/// forced a shorter log to go on.
 pub type Generation = u128;
 
-/// Raft's term: the period in which one sequencer orders the entries. Later terms are greater, and no two terms are equal.
+/// Raft's term: the period in which one sequencer orders the entries. Later terms are greater, and
+/// no two terms are equal.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -31,13 +34,16 @@ pub(crate) struct Term {
 pub(crate) struct History {
     /// The random number that was drawn at the first start.
     pub(crate) id: u64,
-    /// The last term that an operator has forced. A log with this term supersedes all logs whose last forced term is earlier.
+    /// The last term that an operator has forced. A log with this term supersedes all logs whose
+    /// last forced term is earlier.
     pub(crate) forced: Term,
-    /// When the replica was last forced or restored, in microseconds since 1970; `None` in its first epoch.
+    /// When the replica was last forced or restored, in microseconds since 1970; `None` in its
+    /// first epoch.
     pub(crate) epoch_began: Option<u64>,
 }
 
-/// The position of an entry. A log whose last entry has a greater position is more complete. The default precedes the first entry.
+/// The position of an entry. A log whose last entry has a greater position is more complete. The
+/// default precedes the first entry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -50,9 +56,10 @@ pub(crate) struct Position {
 
 /// Whether a log still has everything that its replica has acknowledged.
 ///
-/// A log that isn't sound when it is opened gets a new identity, and so loses its vote. A log that is damaged while its replica runs keeps
-/// its vote, but can't testify to what was committed. Each log becomes sound again once it has stored the beginning of a term that sound
-/// logs have agreed on.
+/// A log that isn't sound when it is opened gets a new identity, and so loses its vote. A log that
+/// is damaged while its replica runs keeps its vote, but can't testify to what was committed. Each
+/// log becomes sound again once it has stored the beginning of a term that sound logs have agreed
+/// on.
 ///
 /// Source: Alagappan and others, "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
 #[derive(
@@ -103,9 +110,11 @@ pub(crate) enum EntryKind {
     Commands(Batch),
     /// The set of voters from this entry on.
     Voters(Voters),
-    /// The command with this index, in an earlier entry, is not applied, because it has panicked and an operator has given it up.
+    /// The command with this index, in an earlier entry, is not applied, because it has panicked
+    /// and an operator has given it up.
     Skip(u64),
-    /// The first entry of a term, with the term's voters and history. A history that was forced or restored begins a new epoch here.
+    /// The first entry of a term, with the term's voters and history. A history that was forced or
+    /// restored begins a new epoch here.
     Start(Voters, History),
     /// The members compare the digests of their states after this entry.
     Compare,
@@ -155,13 +164,13 @@ pub struct Log {
     pub(crate) promised: Term,
     /// Whether the log still has everything that it has acknowledged.
     pub(crate) condition: LogCondition,
-    /// The snapshot that the entries follow. It is `None` until the replica has its history's first state or a later state, and there are
-    /// no entries until then.
+    /// The snapshot that the entries follow. It is `None` until the replica has its history's first
+    /// state or a later state, and there are no entries until then.
     pub(crate) base: Option<Snapshot>,
     /// The entries after the snapshot.
     pub(crate) entries: VecDeque<Entry>,
-    /// The entries up to this index are known to be committed. The index may lag. It only serves to notice that the other members have lost
-    /// committed entries.
+    /// The entries up to this index are known to be committed. The index may lag. It only serves to
+    /// notice that the other members have lost committed entries.
     pub(crate) committed: u64,
     /// What is known against the state.
     pub(crate) doubt: Doubt,
@@ -197,7 +206,8 @@ pub(crate) enum Change {
 /// The vote of one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Voter {
-    /// The disk that has the vote; `None` while no disk has it. The node then still counts towards the size of a majority.
+    /// The disk that has the vote; `None` while no disk has it. The node then still counts towards
+    /// the size of a majority.
     pub disk: Option<DiskId>,
     /// When `disk` was last changed.
     pub generation: Generation,
@@ -207,8 +217,8 @@ pub struct Voter {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Voters(pub(crate) VecMap<u32, Voter>);
 
-/// A fencing token, which shows the right to issue commands, such as a leader's right. A command is refused once a command with the same
-/// name and a higher token has been committed.
+/// A fencing token, which shows the right to issue commands, such as a leader's right. A command is
+/// refused once a command with the same name and a higher token has been committed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fence {
     /// The name of the leadership or shard.
@@ -226,10 +236,12 @@ pub struct Owners {
     pub tokens: BTreeSet<u64>,
 }
 
-/// What must hold for a committed command to be applied. All replicas come to the same result, without asking the state.
+/// What must hold for a committed command to be applied. All replicas come to the same result,
+/// without asking the state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Condition {
-    /// No command with a higher token of this fence came first. Otherwise the answer is [`Answer::Deposed`](crate::Answer::Deposed).
+    /// No command with a higher token of this fence came first. Otherwise the answer is
+    /// [`Answer::Deposed`](crate::Answer::Deposed).
     Fence(Fence),
     /// No command with this id came first. Otherwise the answer is the answer to the first command.
     Once {
@@ -238,7 +250,8 @@ pub enum Condition {
         /// A digest of the command, which shows if the id is used for another command by mistake.
         digest: u64,
     },
-    /// This agreed time has been reached. Otherwise the answer is [`Answer::Unknown`](crate::Answer::Unknown).
+    /// This agreed time has been reached. Otherwise the answer is
+    /// [`Answer::Unknown`](crate::Answer::Unknown).
     NotBefore(Duration),
     /// Both [`Condition::Fence`] and [`Condition::Once`] hold. The fence is checked first.
     FencedOnce {
@@ -249,7 +262,8 @@ pub enum Condition {
         /// A digest of the command.
         digest: u64,
     },
-    /// Always holds. From here on, the tokens that these owners show to be void are refused without remembering their names.
+    /// Always holds. From here on, the tokens that these owners show to be void are refused without
+    /// remembering their names.
     Owners(Owners),
 }
 
@@ -275,21 +289,27 @@ pub enum Answer {
     Reply(Vec<u8>),
     /// The command has panicked, and all replicas have skipped it.
     Panicked,
-    /// The command wasn't applied, because a command with a higher [fencing token](crate::Fence) came first.
+    /// The command wasn't applied, because a command with a higher [fencing token](crate::Fence)
+    /// came first.
     Deposed,
-    /// The command wasn't applied now, because its [request id](crate::RequestId) is too old to tell whether it was applied before.
+    /// The command wasn't applied now, because its [request id](crate::RequestId) is too old to
+    /// tell whether it was applied before.
     RequestExpired,
     /// The command wasn't applied, because another command has used its request id.
     RequestReused,
-    /// The command was applied before under its request id, but this replica doesn't have the reply.
+    /// The command was applied before under its request id, but this replica doesn't have the
+    /// reply.
     ReplyForgotten,
-    /// There is no reply: the command had no payload, or the replica has lost track of it. It may have been applied.
+    /// There is no reply: the command had no payload, or the replica has lost track of it. It may
+    /// have been applied.
     Unknown,
-    /// The command wasn't applied, because the table of request ids is full of ids that may still be repeated.
+    /// The command wasn't applied, because the table of request ids is full of ids that may still
+    /// be repeated.
     Overloaded,
 }
 
-/// The sessions of all nodes, and the rest of the replicated bookkeeping beside the program's state.
+/// The sessions of all nodes, and the rest of the replicated bookkeeping beside the program's
+/// state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     /// The current process of each node.
@@ -329,7 +349,8 @@ pub(crate) struct Session {
     pub(crate) answers: VecDeque<(u64, Answer)>,
 }
 
-/// Identifies a command that may be sent more than once. It is valid on all nodes and across restarts.
+/// Identifies a command that may be sent more than once. It is valid on all nodes and across
+/// restarts.
 ///
 /// It can be stored or sent with serde, or as text such as `1207-9f3c2a61d04b77e8`.
 #[derive(
@@ -358,8 +379,9 @@ pub(crate) struct RequestRun {
     pub(crate) time: Duration,
     /// The highest id.
     pub(crate) highest: RequestId,
-    /// One row for each id, in ascending order. A row has four big-endian numbers of 8 bytes: the two parts of the id, the command's digest,
-    /// and the place of the reply. That place is the offset times 2³² plus the length; 2⁶⁴ − 1 after a panic, and 2⁶⁴ − 2 without a reply.
+    /// One row for each id, in ascending order. A row has four big-endian numbers of 8 bytes: the
+    /// two parts of the id, the command's digest, and the place of the reply. That place is the
+    /// offset times 2³² plus the length; 2⁶⁴ − 1 after a panic, and 2⁶⁴ − 2 without a reply.
     pub(crate) rows: Bytes,
     /// The replies; empty once they are forgotten.
     pub(crate) replies: Bytes,
@@ -374,8 +396,9 @@ pub(crate) struct Requests {
     pub(crate) used: BTreeMap<RequestId, FirstUse>,
     /// Lower ids may have been forgotten.
     pub(crate) oldest: RequestId,
-    /// The replies under those newest ids. This table may differ between the replicas: after a restart, a state with a store of its own
-    /// already has some commands, and may not know their replies. So the sizes of replies must never decide which ids are forgotten.
+    /// The replies under those newest ids. This table may differ between the replicas: after a
+    /// restart, a state with a store of its own already has some commands, and may not know their
+    /// replies. So the sizes of replies must never decide which ids are forgotten.
     pub(crate) replies: BTreeMap<RequestId, Bytes>,
     /// The total size of all replies, also in the runs, in bytes.
     pub(crate) reply_bytes: usize,

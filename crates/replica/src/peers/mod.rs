@@ -1,8 +1,8 @@
-//! One record for each other node, which all replicas of this node share: its round trip, its congestion window, and how promptly it
-//! answers. The replicas also share their datagrams here.
+//! One record for each other node, which all replicas of this node share: its round trip, its
+//! congestion window, and how promptly it answers. The replicas also share their datagrams here.
 //!
-//! A node pings its peers in *rounds*, and only while a replica has a reason: an idle node sends nothing. Each replica draws its own
-//! conclusions from the answers.
+//! A node pings its peers in *rounds*, and only while a replica has a reason: an idle node sends
+//! nothing. Each replica draws its own conclusions from the answers.
 
 pub(crate) mod path;
 
@@ -25,7 +25,8 @@ pub(crate) const ROUNDS: u32 = 32;
 const LOST_PERIODS: u32 = 10;
 /// The longest period that another node can ask for.
 const PERIOD_MAX: Duration = Duration::from_mins(1);
-/// A peer is part of all rounds for this long after a replica has asked for it, so that the rounds stay comparable.
+/// A peer is part of all rounds for this long after a replica has asked for it, so that the rounds
+/// stay comparable.
 const WATCH_TIME: Duration = Duration::from_secs(1);
 /// A record that hasn't been used for this long is forgotten.
 const IDLE_TIME: Duration = Duration::from_mins(10);
@@ -35,10 +36,12 @@ const DATAGRAM_BYTES: usize = 1320;
 const COMMAND_WORK: usize = 2048;
 /// A node is under load once it has done this much work within a second.
 const LOAD_WORK: usize = 1000 * COMMAND_WORK;
-/// It then counts as under load for this long, because a stall of the whole machine interrupts the work.
+/// It then counts as under load for this long, because a stall of the whole machine interrupts the
+/// work.
 const LOAD_MEMORY: Duration = Duration::from_secs(5);
 
-/// Rounds the time for a packet that isn't urgent down to a grid, so that such packets of all replicas share datagrams.
+/// Rounds the time for a packet that isn't urgent down to a grid, so that such packets of all
+/// replicas share datagrams.
 pub(crate) fn align(time: Duration) -> Duration {
     let step = ACK_DELAY.subsec_nanos() / 2;
     Duration::new(time.as_secs(), time.subsec_nanos() / step * step)
@@ -109,7 +112,8 @@ impl Load {
     }
 }
 
-/// The other nodes, as all replicas of one node see them. Drain [`Peers::poll_transmit`] after the outputs of all replicas.
+/// The other nodes, as all replicas of one node see them. Drain [`Peers::poll_transmit`] after the
+/// outputs of all replicas.
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Peers {
@@ -134,7 +138,8 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Creates the records of node `me`. Each datagram begins with `header`, which the receiver has to remove.
+    /// Creates the records of node `me`. Each datagram begins with `header`, which the receiver has
+    /// to remove.
     pub fn new(me: u32, header: Vec<u8>) -> Self {
         Self {
             me,
@@ -143,7 +148,8 @@ impl Peers {
         }
     }
 
-    /// Handles a datagram of a node, and returns its packets for replicas; `None` if it can't be decoded.
+    /// Handles a datagram of a node, and returns its packets for replicas; `None` if it can't be
+    /// decoded.
     pub fn on_datagram(
         &mut self,
         now: Duration,
@@ -200,8 +206,8 @@ impl Peers {
         }
     }
 
-    /// Returns the next datagram and its receiver. It has at most 1,400 bytes, unless there are dozens of voters. It may be lost, repeated
-    /// or late.
+    /// Returns the next datagram and its receiver. It has at most 1,400 bytes, unless there are
+    /// dozens of voters. It may be lost, repeated or late.
     pub fn poll_transmit(&mut self, now: Duration) -> Option<(u32, Vec<u8>)> {
         if self.poll_timeout().is_some_and(|at| at <= now) {
             self.send_round(now);
@@ -403,8 +409,9 @@ impl Peers {
     }
 }
 
-/// Returns by how much the sequencer's total delay exceeds five quarters of that of the slowest voter that a majority without the sequencer
-/// would need. So neither a slow network nor a stall of the whole machine counts against the sequencer.
+/// Returns by how much the sequencer's total delay exceeds five quarters of that of the slowest
+/// voter that a majority without the sequencer would need. So neither a slow network nor a stall of
+/// the whole machine counts against the sequencer.
 fn excess(sequencer: u32, voters: &Voters, total: impl Fn(u32) -> Duration) -> Duration {
     majority_delay(sequencer, voters, &total).map_or(Duration::ZERO, |delay| {
         total(sequencer).saturating_sub(delay.saturating_mul(5) / 4)

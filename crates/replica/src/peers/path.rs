@@ -1,7 +1,7 @@
 //! Congestion control for the path to one node. The streams of all replicas share one window.
 //!
-//! The window shrinks on heavy loss, and when a queue builds up on the path (LEDBAT, RFC 6817): the ring, the leases and the commands share
-//! that path, and would otherwise wait behind a snapshot.
+//! The window shrinks on heavy loss, and when a queue builds up on the path (LEDBAT, RFC 6817): the
+//! ring, the leases and the commands share that path, and would otherwise wait behind a snapshot.
 
 use core::time::Duration;
 
@@ -9,28 +9,33 @@ use ringwright_map::VecMap;
 
 use crate::format::packet::Lane;
 
-/// The most bytes in a segment. With all headers and encryption, its datagram fits into one Ethernet frame.
+/// The most bytes in a segment. With all headers and encryption, its datagram fits into one
+/// Ethernet frame.
 pub(crate) const SEGMENT_BYTES: usize = 1200;
 /// The most segments of one stream that may wait for their acknowledgement.
 pub(crate) const SEGMENTS_MAX: usize = 4096;
 /// An acknowledgement waits at most this long for a datagram that goes the same way.
 pub(crate) const ACK_DELAY: Duration = Duration::from_millis(5);
-/// The smallest size of the congestion window, in bytes. Each stream may always have this much in flight, so no stream starves.
+/// The smallest size of the congestion window, in bytes. Each stream may always have this much in
+/// flight, so no stream starves.
 const WINDOW_MIN: usize = 2 * SEGMENT_BYTES;
 /// The initial size of the congestion window, in bytes.
 const WINDOW_FIRST: usize = 16 * SEGMENT_BYTES;
 /// The largest size of the congestion window, in bytes.
 const WINDOW_MAX: usize = SEGMENTS_MAX * SEGMENT_BYTES;
-/// The most bytes that a main stream has in flight. It isn't paced, so a burst has to fit into the receiver's socket.
+/// The most bytes that a main stream has in flight. It isn't paced, so a burst has to fit into the
+/// receiver's socket.
 const MAIN_WINDOW_MAX: usize = 1024 * SEGMENT_BYTES;
-/// A bulk stream pauses after at most this many segments, so that neither the node's thread nor the path is taken for long.
+/// A bulk stream pauses after at most this many segments, so that neither the node's thread nor the
+/// path is taken for long.
 const BURST_SEGMENTS: usize = 48;
 /// A round trip that takes this much longer than the shortest round trip shows a queue on the path.
 const QUEUE_DELAY: Duration = Duration::from_millis(15);
-/// A queue only counts once this many acknowledgements in a row have shown it, for [`QUEUE_DELAY`]. A short pause of a host doesn't.
+/// A queue only counts once this many acknowledgements in a row have shown it, for [`QUEUE_DELAY`].
+/// A short pause of a host doesn't.
 const QUEUE_SAMPLES: u32 = 3;
-/// On a path without a transfer, a queue has to last this many round trips longer. A transfer to another node may share the uplink, and
-/// should give way before the commands do.
+/// On a path without a transfer, a queue has to last this many round trips longer. A transfer to
+/// another node may share the uplink, and should give way before the commands do.
 const MAIN_PATIENCE: u32 = 8;
 /// The round trip that is assumed until one is measured.
 const ROUND_TRIP_FIRST: Duration = Duration::from_millis(20);
@@ -96,7 +101,8 @@ pub(crate) struct Path {
     loss_budget: usize,
     /// The round trip.
     pub(crate) round_trip: RoundTrip,
-    /// The shortest round trip of a full segment. On a narrow link it is much longer than the round trip of a small segment.
+    /// The shortest round trip of a full segment. On a narrow link it is much longer than the round
+    /// trip of a small segment.
     least_full: Option<Duration>,
     /// Since when all acknowledgements have shown a queue, and their number.
     queue: Option<(Duration, u32)>,
@@ -106,7 +112,8 @@ pub(crate) struct Path {
     reordered_at: Duration,
     /// When a segment was last sent again because its acknowledgement was overdue.
     pub(crate) timed_out_at: Option<Duration>,
-    /// The bytes that each stream has in flight, by lane and channel. Streams with nothing in flight are left out.
+    /// The bytes that each stream has in flight, by lane and channel. Streams with nothing in
+    /// flight are left out.
     in_flight: VecMap<(Lane, u64), usize>,
 }
 
@@ -120,7 +127,8 @@ impl Path {
         }
     }
 
-    /// Returns how many bytes a stream may have in flight. Bulk streams give way to main streams, and the streams of a lane share alike.
+    /// Returns how many bytes a stream may have in flight. Bulk streams give way to main streams,
+    /// and the streams of a lane share alike.
     pub(crate) fn share(&self, stream: (Lane, u64)) -> usize {
         let (mut room, mut taken, mut streams) = (self.window.bytes, 0, 1);
         for (other, bytes) in self.in_flight.iter().filter(|it| *it.0 != stream) {
@@ -140,7 +148,8 @@ impl Path {
             .clamp(WINDOW_MIN, most)
     }
 
-    /// Lets the window grow quickly again for a transfer that begins. Earlier losses may only have shown that the node was down.
+    /// Lets the window grow quickly again for a transfer that begins. Earlier losses may only have
+    /// shown that the node was down.
     pub(crate) fn restart_slow_start(&mut self) {
         (self.window.threshold, self.loss_budget) = (WINDOW_MAX, WINDOW_FIRST / 2);
     }
@@ -150,7 +159,8 @@ impl Path {
         self.least_full = Some(self.least_full.unwrap_or(round_trip).min(round_trip));
     }
 
-    /// Handles an acknowledgement of `arrived` bytes, for a segment that was `sent` at this time and has had this `round_trip`.
+    /// Handles an acknowledgement of `arrived` bytes, for a segment that was `sent` at this time
+    /// and has had this `round_trip`.
     pub(crate) fn on_ack(
         &mut self,
         now: Duration,
@@ -163,8 +173,9 @@ impl Path {
         let smooth = |old: Duration| (old * 3 + round_trip.min(old * 4 + 2 * QUEUE_DELAY)) / 4;
         let smoothed = *smoothed.insert(smoothed.map_or(round_trip, smooth));
         let least = least.insert(least.unwrap_or(round_trip).min(round_trip));
-        // To keep a narrow link busy, a segment has to wait while another segment is transmitted. A third transmission allows for jitter
-        // that is shorter than a transmission, and so reorders nothing.
+        // To keep a narrow link busy, a segment has to wait while another segment is transmitted. A
+        // third transmission allows for jitter that is shorter than a transmission, and so reorders
+        // nothing.
         let transmission = self.least_full.unwrap_or_default().saturating_sub(*least);
         // The jitter that reorders segments isn't a queue, and it delays both directions.
         if round_trip <= *least + 3 * transmission + QUEUE_DELAY + self.reordering {
@@ -178,7 +189,8 @@ impl Path {
         let has_transfer = self.in_flight.keys().any(|(lane, _)| *lane == Lane::Bulk);
         let due = *since + QUEUE_DELAY + *least * if has_transfer { 0 } else { MAIN_PATIENCE };
         if self.window.bytes == WINDOW_MIN {
-            // With the smallest window, our own bytes can't have caused a queue. So the path itself has become longer.
+            // With the smallest window, our own bytes can't have caused a queue. So the path itself
+            // has become longer.
             (*least, self.least_full) = (round_trip.min(smoothed), None);
         } else if *samples >= QUEUE_SAMPLES && now >= due && self.shrink(now, sent) {
             self.before_loss = None;
@@ -200,11 +212,13 @@ impl Path {
         }
     }
 
-    /// Shrinks the window for a segment that was sent at this time. Returns false, and does nothing, if the window has shrunk since.
+    /// Shrinks the window for a segment that was sent at this time. Returns false, and does
+    /// nothing, if the window has shrunk since.
     fn shrink(&mut self, now: Duration, sent: Duration) -> bool {
         let is_news = self.shrunk_at <= sent;
         if is_news {
-            // On a long path the queue is a small part of the window. Giving up a third of the window would leave the link idle.
+            // On a long path the queue is a small part of the window. Giving up a third of the
+            // window would leave the link idle.
             let is_queue_short =
                 self.queue.is_some() && 3 * self.round_trip.smoothed() < 4 * self.round_trip.base();
             let bytes = WINDOW_MIN
@@ -248,7 +262,8 @@ impl Path {
         self.reordering = self.reordering.max(late * 2);
     }
 
-    /// Returns the number of segments in a burst. The path must carry a burst so quickly that the burst isn't taken for a queue.
+    /// Returns the number of segments in a burst. The path must carry a burst so quickly that the
+    /// burst isn't taken for a queue.
     pub(crate) fn burst_segments(&self) -> usize {
         let bursts = 2 * self.round_trip.base().as_millis() / QUEUE_DELAY.as_millis();
         let segments = usize::try_from(bursts)
@@ -257,7 +272,8 @@ impl Path {
         segments.unwrap_or(BURST_SEGMENTS).clamp(4, BURST_SEGMENTS)
     }
 
-    /// Returns the pause after a burst of this many bytes, so that a whole window is spread over half a round trip.
+    /// Returns the pause after a burst of this many bytes, so that a whole window is spread over
+    /// half a round trip.
     pub(crate) fn pause_after(&self, bytes: usize) -> Duration {
         let bursts = u32::try_from(2 * self.window.bytes / bytes).unwrap_or(u32::MAX);
         self.round_trip.smoothed() / bursts.max(4)

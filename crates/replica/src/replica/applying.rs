@@ -1,8 +1,10 @@
-//! Hands committed entries to the program's state, one batch at a time, and has the state saved and loaded.
+//! Hands committed entries to the program's state, one batch at a time, and has the state saved and
+//! loaded.
 //!
-//! A command that panics may leave the state half changed. The replica then loads its snapshot, applies the earlier commands again, and
-//! waits in front of the failed command. An earlier release of the program may have applied and answered that command, so only an
-//! operator can have it skipped.
+//! A command that panics may leave the state half changed. The replica then loads its snapshot,
+//! applies the earlier commands again, and waits in front of the failed command. An earlier release
+//! of the program may have applied and answered that command, so only an operator can have it
+//! skipped.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -29,8 +31,8 @@ const RETRY: Duration = Duration::from_secs(1);
 /// A batch ends with the entry that exceeds this many bytes.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// Up to this index, a snapshot is made whenever the index has grown about fivefold. A program's short tests therefore exercise its snapshots
-/// too.
+/// Up to this index, a snapshot is made whenever the index has grown about fivefold. A program's
+/// short tests therefore exercise its snapshots too.
 const EARLY_SNAPSHOTS_UNTIL: u64 = 1024;
 
 /// A snapshot for a backup, with the facts that a restore needs.
@@ -47,8 +49,8 @@ pub struct Backup {
 
 /// The request for a snapshot of the state as it is when [`Output::Compact`] is returned.
 ///
-/// The caller can save the state at once. It can also build a copy on another thread, by loading [`Compaction::from`] and calling
-/// [`Compaction::replay`], and save that copy.
+/// The caller can save the state at once. It can also build a copy on another thread, by loading
+/// [`Compaction::from`] and calling [`Compaction::replay`], and save that copy.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Compaction {
@@ -88,12 +90,13 @@ impl Compaction {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[expect(clippy::struct_excessive_bools, reason = "independent jobs")]
 pub(super) struct Applier {
-    /// The client sessions; `None` while the caller has them as part of a batch. If the state is reset meanwhile, they are set again, and the
-    /// batch's result is ignored.
+    /// The client sessions; `None` while the caller has them as part of a batch. If the state is
+    /// reset meanwhile, they are set again, and the batch's result is ignored.
     sessions: Option<Sessions>,
     /// The index of the command that an operator has last asked this member to skip.
     given_up: u64,
-    /// True if the state waits in front of a command that has panicked, and no entry that might skip the command has come since.
+    /// True if the state waits in front of a command that has panicked, and no entry that might
+    /// skip the command has come since.
     is_blocked: bool,
     /// The indices of the commands that committed entries say to skip.
     skips: BTreeSet<u64>,
@@ -113,9 +116,11 @@ pub(super) struct Applier {
     compacted: Option<Snapshot>,
     /// The members that will get the snapshot that is being made.
     waiting: BTreeSet<u32>,
-    /// A random delay of the next snapshot, in eighths of the usual log size, so that the members don't all make their snapshots at once.
+    /// A random delay of the next snapshot, in eighths of the usual log size, so that the members
+    /// don't all make their snapshots at once.
     spread: usize,
-    /// The members that need a new snapshot file. This member itself is among them while it wants a backup.
+    /// The members that need a new snapshot file. This member itself is among them while it wants a
+    /// backup.
     pub(super) snapshot_requesters: BTreeSet<u32>,
     /// The backup that has been made, until the caller takes it.
     pub(super) backup: Option<Backup>,
@@ -169,8 +174,9 @@ impl Applier {
             return 0;
         };
         if !following.is_established() {
-            // The term may need a member that waits for a snapshot, which a store can't give while it is ahead of the applied entries. But
-            // the store has only taken committed commands, so the next entry is committed.
+            // The term may need a member that waits for a snapshot, which a store can't give while
+            // it is ahead of the applied entries. But the store has only taken committed commands,
+            // so the next entry is committed.
             let is_proven = shared.progress.commands < shared.config.stored
                 && !self.snapshot_requesters.is_empty();
             return if is_proven {
@@ -181,7 +187,8 @@ impl Applier {
                 0
             };
         }
-        // An entry that is still to be fetched may skip one of the commands that the log already has.
+        // An entry that is still to be fetched may skip one of the commands that the log already
+        // has.
         let is_catching_up = last < following.admission_index
             && shared.unapplied_bytes() < 2 * shared.config.buffer_bytes;
         if is_catching_up {
@@ -238,7 +245,8 @@ impl Applier {
             .log
             .between(shared.progress.applied, until)
             .take_while(|entry| {
-                // The state has to pause after a comparison, and may have to wait in front of a new version.
+                // The state has to pause after a comparison, and may have to wait in front of a new
+                // version.
                 let is_upgrade = matches!(entry.kind, EntryKind::Version { .. });
                 let fits =
                     bytes == 0 || bytes < BATCH_BYTES && room > 0 && !is_comparison && !is_upgrade;
@@ -294,7 +302,8 @@ impl Applier {
         self.on_failure(shared, &command, failure)
     }
 
-    /// Handles a command that couldn't be applied: schedules another attempt, or after a panic restores the state and reports the panic.
+    /// Handles a command that couldn't be applied: schedules another attempt, or after a panic
+    /// restores the state and reports the panic.
     fn on_failure(
         &mut self,
         shared: &mut Shared,
@@ -339,7 +348,8 @@ impl Applier {
         has_panicked
     }
 
-    /// Withdraws [`Replica::skip`](crate::Replica::skip). The command may have been skipped nevertheless.
+    /// Withdraws [`Replica::skip`](crate::Replica::skip). The command may have been skipped
+    /// nevertheless.
     pub(super) fn cancel_skip(&mut self, shared: &mut Shared) {
         let index = take(&mut self.given_up);
         if shared.progress.commands < index {
@@ -417,7 +427,8 @@ impl Applier {
         }
         let founds =
             shared.log.base.is_none() && matches!(&shared.following, Some(it) if it.is_matched);
-        // Waiting for a share of the last snapshot keeps the cost per command constant, however large the state is.
+        // Waiting for a share of the last snapshot keeps the cost per command constant, however
+        // large the state is.
         let is_long = shared.progress.applied_bytes > shared.log_bytes() / 8 * (8 + self.spread);
         let is_young = covered < EARLY_SNAPSHOTS_UNTIL
             && shared.progress.applied >= 4 * (covered + 1) + covered * self.spread as u64 / 2
@@ -465,8 +476,8 @@ impl Applier {
         Some(Box::new(compaction))
     }
 
-    /// Handles the end of a snapshot. Returns the snapshot, and the other members that wait for it. The entries that it replaces go to
-    /// `archive`.
+    /// Handles the end of a snapshot. Returns the snapshot, and the other members that wait for it.
+    /// The entries that it replaces go to `archive`.
     pub(super) fn on_compacted(
         &mut self,
         shared: &mut Shared,
@@ -496,7 +507,8 @@ impl Applier {
         }
         self.snapshot_requesters
             .retain(|node| !waiting.contains(node));
-        // A backup in the middle of an upgrade must not replace the snapshot that the earlier release can read.
+        // A backup in the middle of an upgrade must not replace the snapshot that the earlier
+        // release can read.
         if !shared.must_keep_snapshot() && shared.is_agreed(&snapshot) {
             self.skips.retain(|index| *index > commands);
             archive.extend(&shared.log, snapshot.last.index);

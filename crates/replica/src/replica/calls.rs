@@ -1,4 +1,5 @@
-//! The calls of the program and its operators. Each goes to the part of the replica that it concerns.
+//! The calls of the program and its operators. Each goes to the part of the replica that it
+//! concerns.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -15,19 +16,21 @@ use crate::founding::Creation;
 use crate::{Output, Stop};
 
 impl Replica {
-    /// Issues a command. Returns its number, under which it is answered once it is committed. Numbers are consecutive, from 1. The
-    /// command is resent in each new term, but applied only once.
+    /// Issues a command. Returns its number, under which it is answered once it is committed.
+    /// Numbers are consecutive, from 1. The command is resent in each new term, but applied only
+    /// once.
     pub fn command(&mut self, payload: Vec<u8>) -> u64 {
         self.commands.issue(&self.shared, None, Some(payload))
     }
 
-    /// Like [`Replica::command`], but the command is only applied if the condition holds. A command with a fence but without a payload
-    /// only shuts out lower tokens.
+    /// Like [`Replica::command`], but the command is only applied if the condition holds. A command
+    /// with a fence but without a payload only shuts out lower tokens.
     pub fn command_if(&mut self, condition: Condition, payload: Option<Vec<u8>>) -> u64 {
         self.commands.issue(&self.shared, Some(condition), payload)
     }
 
-    /// Returns how many more commands the state can apply in time. The caller should refuse further commands instead of issuing them.
+    /// Returns how many more commands the state can apply in time. The caller should refuse further
+    /// commands instead of issuing them.
     pub fn room(&self) -> usize {
         // Otherwise one fast member could leave all the others ever further behind.
         // A stalled member adds nothing to a long log either, because no snapshot can shorten it.
@@ -57,7 +60,8 @@ impl Replica {
         self.commands.withdraw(number)
     }
 
-    /// Requests [`Output::Read`] with this number once the state has everything that is committed now.
+    /// Requests [`Output::Read`] with this number once the state has everything that is committed
+    /// now.
     pub fn read(&mut self, now: Duration, number: u64) {
         self.shared.now = now;
         self.reads.read(
@@ -73,8 +77,9 @@ impl Replica {
         self.reads.waiting.retain(|number| is_wanted(*number));
     }
 
-    /// Names the nodes that the caller would give up if they were silent, even while the ring still has them. They are probed, and
-    /// leave [`Replica::related_members`] unless they answer. Returns true if that is news.
+    /// Names the nodes that the caller would give up if they were silent, even while the ring still
+    /// has them. They are probed, and leave [`Replica::related_members`] unless they answer.
+    /// Returns true if that is news.
     pub fn set_overdue(&mut self, nodes: BTreeSet<u32>) -> bool {
         let is_news = !nodes.is_subset(&self.monitor.overdue);
         self.monitor.overdue = nodes;
@@ -84,8 +89,9 @@ impl Replica {
         is_news
     }
 
-    /// Has all replicas skip the command with this index, once it has panicked on a majority of the voters. Returns false, and does
-    /// nothing, unless this replica waits in front of that command after a panic.
+    /// Has all replicas skip the command with this index, once it has panicked on a majority of the
+    /// voters. Returns false, and does nothing, unless this replica waits in front of that command
+    /// after a panic.
     pub fn skip(&mut self, now: Duration, index: u64) -> bool {
         self.shared.now = now;
         let has_panicked = self.applier.skip(&mut self.shared, index);
@@ -98,7 +104,8 @@ impl Replica {
         self.applier.cancel_skip(&mut self.shared);
     }
 
-    /// Requests a snapshot of the state as it is now, or later. [`Replica::take_backup`] returns it.
+    /// Requests a snapshot of the state as it is now, or later. [`Replica::take_backup`] returns
+    /// it.
     pub fn request_backup(&mut self) {
         self.cancel_backup();
         self.applier
@@ -116,12 +123,14 @@ impl Replica {
         self.applier.backup.take()
     }
 
-    /// Declares that this member's state is right, and that the states which differ from it now are wrong.
+    /// Declares that this member's state is right, and that the states which differ from it now are
+    /// wrong.
     pub fn trust_state(&mut self) {
         self.comparisons.trust_state(&mut self.shared);
     }
 
-    /// Asks the members to compare their states now. [`Status::digests`](crate::Status::digests) shows the result.
+    /// Asks the members to compare their states now. [`Status::digests`](crate::Status::digests)
+    /// shows the result.
     pub fn compare(&mut self) {
         self.shared.request(Request::Compare);
     }
@@ -175,7 +184,8 @@ impl Replica {
         is_news
     }
 
-    /// Replaces the voters of [`Config::new`](crate::Config::new), which only matter until the first start.
+    /// Replaces the voters of [`Config::new`](crate::Config::new), which only matter until the
+    /// first start.
     pub fn set_first_voters(&mut self, now: Duration, voters: &BTreeSet<u32>) {
         if self.shared.config.voters == *voters {
             return;
@@ -205,15 +215,17 @@ impl Replica {
         }
     }
 
-    /// Returns the creation that the caller should record, in place of the record that it has passed to [`Replica::set_creation`].
-    /// Only one member returns a creation.
+    /// Returns the creation that the caller should record, in place of the record that it has
+    /// passed to [`Replica::set_creation`]. Only one member returns a creation.
     ///
-    /// A record is only replaced if it isn't [final](Creation::is_final), and all voters are present without a log.
+    /// A record is only replaced if it isn't [final](Creation::is_final), and all voters are
+    /// present without a log.
     pub fn proposed_creation(&self) -> Option<Creation> {
         self.elector.proposed_creation(&self.shared)
     }
 
-    /// Passes the agreed record of the replica's creation; see [`Config::with_recorded_creation`](crate::Config::with_recorded_creation).
+    /// Passes the agreed record of the replica's creation; see
+    /// [`Config::with_recorded_creation`](crate::Config::with_recorded_creation).
     pub fn set_creation(&mut self, now: Duration, creation: Option<Creation>) {
         if self.shared.config.creation != creation {
             (self.shared.now, self.shared.config.creation) = (now, creation);
@@ -223,11 +235,13 @@ impl Replica {
         }
     }
 
-    /// Lets these members continue as the only voters, from the most complete log among the present members. [`Output::Voters`] reports
-    /// success. Does nothing while a majority follows a term. The request only holds for one election, since the majority may be back by
-    /// the next election. If lost datagrams make that election fail, call this method again.
+    /// Lets these members continue as the only voters, from the most complete log among the present
+    /// members. [`Output::Voters`] reports success. Does nothing while a majority follows a term.
+    /// The request only holds for one election, since the majority may be back by the next
+    /// election. If lost datagrams make that election fail, call this method again.
     ///
-    /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut out](Stop::ShutOut).
+    /// Commands that only absent or damaged logs had are lost. Earlier voters that return are [shut
+    /// out](Stop::ShutOut).
     pub fn force(&mut self, now: Duration, voters: BTreeSet<u32>) {
         if voters.is_empty() || !self.elector.is_running() {
             return;

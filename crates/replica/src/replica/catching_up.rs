@@ -1,7 +1,9 @@
-//! A member whose log is behind fetches the missing entries, or a snapshot, from one other member, its [*donor*](super::donating).
+//! A member whose log is behind fetches the missing entries, or a snapshot, from one other member,
+//! its [*donor*](super::donating).
 //!
-//! One request starts a stream of pieces, which flows as fast as the path and this member's disk allow: the donor only sends as many bytes
-//! as this member has given it credit for. A request only times out while no byte arrives, and a snapshot is resumed where it has stopped.
+//! One request starts a stream of pieces, which flows as fast as the path and this member's disk
+//! allow: the donor only sends as many bytes as this member has given it credit for. A request only
+//! times out while no byte arrives, and a snapshot is resumed where it has stopped.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -19,13 +21,15 @@ use crate::format::stored::{Change, Entry, Position, Snapshot, SnapshotFile};
 use crate::output::{Output, Stop};
 use crate::shared::Shared;
 
-/// The time without a byte from the donor, after which the request is repeated. It doubles with each failure.
+/// The time without a byte from the donor, after which the request is repeated. It doubles with
+/// each failure.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// [`TIMEOUT`] doubles at most this many times.
 const DOUBLINGS_MAX: u32 = 4;
 /// The shortest and the longest pause while a donor makes a snapshot.
 const WAIT: (Duration, Duration) = (Duration::from_millis(4), Duration::from_millis(500));
-/// The donor's credit is this many times `buffer_bytes`, which covers a whole congestion window and a sync.
+/// The donor's credit is this many times `buffer_bytes`, which covers a whole congestion window and
+/// a sync.
 const CREDIT_BUFFERS: usize = 2;
 
 /// A request whose answer hasn't ended.
@@ -34,7 +38,8 @@ const CREDIT_BUFFERS: usize = 2;
 struct OpenFetch {
     /// The request's number.
     number: u64,
-    /// True if it asks for all entries that the donor has, because the sequencer holds new entries back.
+    /// True if it asks for all entries that the donor has, because the sequencer holds new entries
+    /// back.
     is_open_ended: bool,
     /// When it was sent, or when its last piece was processed.
     active_at: Duration,
@@ -68,7 +73,8 @@ pub(super) struct CatchUp {
     due: Duration,
     /// The member that was asked last.
     pub(super) donor: Option<u32>,
-    /// When that donor's first and last pieces were processed. The donor has pinned the entries that follow these pieces.
+    /// When that donor's first and last pieces were processed. The donor has pinned the entries
+    /// that follow these pieces.
     served: Option<(Duration, Duration)>,
     /// The number of consecutive requests that have failed.
     failures: u32,
@@ -80,7 +86,8 @@ pub(super) struct CatchUp {
     download: Option<Download>,
     /// True while the caller is writing a part of a snapshot.
     is_writing: bool,
-    /// True from a failed write of a snapshot until a whole snapshot has been stored, or a donor sends entries instead.
+    /// True from a failed write of a snapshot until a whole snapshot has been stored, or a donor
+    /// sends entries instead.
     pub(super) has_write_failed: bool,
     /// The number of snapshots that this process has fetched.
     pub(super) snapshots: u64,
@@ -94,7 +101,8 @@ fn is_behind(shared: &Shared) -> bool {
         .is_some_and(|it| !it.is_matched || shared.log.last().index < shared.tail.before().index)
 }
 
-/// Returns the index that a snapshot has to reach, if this member wants one although its log may lack nothing.
+/// Returns the index that a snapshot has to reach, if this member wants one although its log may
+/// lack nothing.
 fn wanted_snapshot(shared: &Shared) -> Option<u64> {
     if shared.is_left_behind() {
         Some(shared.log.last().index)
@@ -105,7 +113,8 @@ fn wanted_snapshot(shared: &Shared) -> Option<u64> {
     }
 }
 
-/// Returns the members that can be donors. Members whose state version isn't newer than ours are preferred.
+/// Returns the members that can be donors. Members whose state version isn't newer than ours are
+/// preferred.
 fn donors(shared: &Shared, following: &Following) -> Vec<u32> {
     let needed = shared.tail.before().index.max(following.first_index);
     let has_all = |node: &&u32| following.stored_by(**node) >= needed && **node != shared.config.me;
@@ -121,8 +130,9 @@ fn donors(shared: &Shared, following: &Following) -> Vec<u32> {
             .get(node)
             .is_none_or(|it| it.version <= shared.config.version)
     };
-    // A donor that is still catching up itself is better than a donor whose snapshot this replica couldn't read. But its log must be
-    // later than ours, or two such members would wait for each other.
+    // A donor that is still catching up itself is better than a donor whose snapshot this replica
+    // couldn't read. But its log must be later than ours, or two such members would wait for each
+    // other.
     let has_later_log = |node: &u32| {
         *node != shared.config.me
             && shared
@@ -247,7 +257,8 @@ impl CatchUp {
             donors(shared, following),
             self.donor.filter(|it| following.members.contains(it)),
         );
-        // Another donor would have to begin again, so this donor may stand still for as long as the transfer has taken so far.
+        // Another donor would have to begin again, so this donor may stand still for as long as the
+        // transfer has taken so far.
         let has_begun = self.served.is_some_and(|(first, last)| {
             !self.has_failed && self.wait < WAIT.1 || shared.now < last + last.saturating_sub(first)
         });
@@ -255,7 +266,8 @@ impl CatchUp {
         let is_first_choice = !self.has_failed && self.failures == 0 && self.wait.is_zero();
         match last {
             Some(last) if has_begun => last,
-            // The sequencer is the first choice. Any other member may be sick, but a sick sequencer would have been replaced.
+            // The sequencer is the first choice. Any other member may be sick, but a sick sequencer
+            // would have been replaced.
             _ if is_first_choice && donors.contains(&following.sequencer) => following.sequencer,
             Some(last) if !self.has_failed && donors.contains(&last) => last,
             _ => *donors
@@ -311,8 +323,9 @@ impl CatchUp {
                     is_last,
                 } => {
                     if is_last {
-                        // A request from before the pause ends far behind the new entries. If those flowed again now, they would overflow
-                        // the tail again, and the member could lag for ever.
+                        // A request from before the pause ends far behind the new entries. If those
+                        // flowed again now, they would overflow the tail again, and the member
+                        // could lag for ever.
                         if fetch.is_open_ended {
                             follower.set_paused(shared, false);
                         }
@@ -367,7 +380,8 @@ impl CatchUp {
             return None;
         }
         if after.index == 0 && !shared.log.is_empty() {
-            // This log is from an attempt at the first start that has failed, so even its first state may differ from the agreed one.
+            // This log is from an attempt at the first start that has failed, so even its first
+            // state may differ from the agreed one.
             return Some(Transition::DropLog);
         }
         following.is_matched = true;
@@ -453,7 +467,8 @@ impl CatchUp {
         if !is_known && last.index < committed {
             return Some(Transition::Diverge);
         }
-        // A log that has the snapshot's last entry keeps its later entries, and these may not be the term's.
+        // A log that has the snapshot's last entry keeps its later entries, and these may not be
+        // the term's.
         following.is_matched |= !shared.log.contains(last);
         shared.rebase(Some(snapshot));
         self.snapshots += u64::from(last.index > 0);

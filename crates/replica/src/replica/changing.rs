@@ -93,7 +93,8 @@ impl Replica {
         self.elector.begin_discovery(&mut self.shared, false)
     }
 
-    /// Follows a term that a majority has agreed to. The member may have followed the same term before.
+    /// Follows a term that a majority has agreed to. The member may have followed the same term
+    /// before.
     pub(super) fn follow(&mut self, sequencer: u32, admission: Admission) -> Option<Transition> {
         let Proposal {
             history,
@@ -119,7 +120,8 @@ impl Replica {
                 self.shared.log.condition.min(LogCondition::Blank),
             ));
         }
-        // Only the sequencer makes entries of this term, so a log that ends in one is a beginning of the term's log.
+        // Only the sequencer makes entries of this term, so a log that ends in one is a beginning
+        // of the term's log.
         let is_in_term = self.shared.log.last().term == term;
         let applied = self
             .shared

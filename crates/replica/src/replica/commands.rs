@@ -1,4 +1,5 @@
-//! The commands of this process: they are numbered, sent in batches, and sent again in each term until they are applied.
+//! The commands of this process: they are numbered, sent in batches, and sent again in each term
+//! until they are applied.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -23,9 +24,11 @@ const MESSAGE_BYTES: usize = 32 << 10;
 pub(super) struct Commands {
     /// The random number of the session.
     incarnation: u64,
-    /// The number of commands in earlier sessions. The caller's numbers are higher by this much, so that none is used twice.
+    /// The number of commands in earlier sessions. The caller's numbers are higher by this much, so
+    /// that none is used twice.
     offset: u64,
-    /// The payloads of the commands that aren't applied yet; `None` for a command that was withdrawn, or is only a fence.
+    /// The payloads of the commands that aren't applied yet; `None` for a command that was
+    /// withdrawn, or is only a fence.
     pending: VecDeque<Option<Vec<u8>>>,
     /// The number of the last command.
     last: u64,
@@ -37,8 +40,8 @@ pub(super) struct Commands {
     first: u64,
     /// The encoded payloads of the next batch.
     payloads: Vec<u8>,
-    /// The complete batches. They are only sent by a call that knows the present time, because the sequencer must not give a command a
-    /// time from before it was issued.
+    /// The complete batches. They are only sent by a call that knows the present time, because the
+    /// sequencer must not give a command a time from before it was issued.
     batches: Vec<Batch>,
 }
 
@@ -71,7 +74,8 @@ impl Commands {
         self.pending.len()
     }
 
-    /// Returns when to issue the command of the state's timer. At most one such command is under way.
+    /// Returns when to issue the command of the state's timer. At most one such command is under
+    /// way.
     pub(super) fn timer_timeout(&self, shared: &Shared) -> Option<Duration> {
         let due = shared.clock.due(shared.is_sequencer())?;
         (shared.serves() && self.first_pending() > shared.clock.issued).then_some(due)
@@ -84,7 +88,8 @@ impl Commands {
             .is_some_and(|at| at <= shared.now)
             && let Some(timer) = shared.clock.fire(shared.now)
         {
-            // This member only estimates the time. The condition leaves the decision to the time in the command's entry.
+            // This member only estimates the time. The condition leaves the decision to the time in
+            // the command's entry.
             let condition = Condition::NotBefore(timer.deadline);
             shared.clock.issued = self.issue(shared, Some(condition), Some(timer.command));
         }
@@ -136,7 +141,8 @@ impl Commands {
         }
     }
 
-    /// Forgets this process's commands up to the session's number `applied`, which the state now has, and outputs their `answers`.
+    /// Forgets this process's commands up to the session's number `applied`, which the state now
+    /// has, and outputs their `answers`.
     pub(super) fn complete_applied(
         &mut self,
         shared: &mut Shared,
@@ -165,7 +171,8 @@ impl Commands {
         };
     }
 
-    /// Sends the pending commands, and later ones at once, unless this member still waits for its node's vote.
+    /// Sends the pending commands, and later ones at once, unless this member still waits for its
+    /// node's vote.
     pub(super) fn resume(&mut self, shared: &mut Shared) {
         let me = shared.config.me;
         let may_send = !shared.voters.contains(me) || shared.voters.has_vote(me, shared.disk);
@@ -195,8 +202,8 @@ impl Commands {
         }
     }
 
-    /// Sends the commands that were issued since the last call. While the stream to the sequencer is
-    /// full, the commands that don't fill a batch wait, and share a message with later commands.
+    /// Sends the commands that were issued since the last call. While the stream to the sequencer
+    /// is full, the commands that don't fill a batch wait, and share a message with later commands.
     pub(super) fn send_if_possible(&mut self, shared: &mut Shared) {
         let can_send = |it: &Following| it.is_sequencer || shared.links.can_send(it.sequencer);
         if !self.payloads.is_empty() && shared.following.as_ref().is_some_and(can_send) {

@@ -1,9 +1,11 @@
-//! Compares the members' whole states, so that damage and an `apply` that isn't deterministic are noticed, and don't spread.
+//! Compares the members' whole states, so that damage and an `apply` that isn't deterministic are
+//! noticed, and don't spread.
 //!
-//! The sequencer appends an entry, after which each member computes a digest of its state and sends it to the other members. A member whose
-//! state differs from another member's state gives no snapshot, unless more members share its
-//! digest than the other digest. If more members share the other digest, the member also stops
-//! serving. A tie stops nobody, because the digest itself may be at fault.
+//! The sequencer appends an entry, after which each member computes a digest of its state and sends
+//! it to the other members. A member whose state differs from another member's state gives no
+//! snapshot, unless more members share its digest than the other digest. If more members share the
+//! other digest, the member also stops serving. A tie stops nobody, because the digest itself may
+//! be at fault.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -19,11 +21,13 @@ use crate::format::stored::{Change, Doubt, EntryKind};
 use crate::output::{CommandExcerpt, Output};
 use crate::shared::{BACKLOG_MAX, Shared};
 
-/// The pause between two comparisons is this many times as long as the last digest has taken, so digests take 2 % of one core.
+/// The pause between two comparisons is this many times as long as the last digest has taken, so
+/// digests take 2 % of one core.
 const PAUSE_FACTOR: u32 = 50;
 /// The longest such pause.
 const PAUSE_MAX: Duration = Duration::from_hours(1);
-/// How long a donor waits for another member's digest, besides twice the time of its own digest. A sick member must not hold up a repair.
+/// How long a donor waits for another member's digest, besides twice the time of its own digest. A
+/// sick member must not hold up a repair.
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The number of comparisons whose digests are kept for members that are late.
 const ROUNDS_MAX: usize = 16;
@@ -68,16 +72,19 @@ pub(super) struct Comparisons {
     ended_at: Duration,
     /// How long the last digest took.
     took: Duration,
-    /// The index of the last command after which each member's state was equal to this member's state.
+    /// The index of the last command after which each member's state was equal to this member's
+    /// state.
     equal: VecMap<u32, u64>,
-    /// The members whose states differ from this member's state. The value is true once this member's state counts as the right one.
+    /// The members whose states differ from this member's state. The value is true once this
+    /// member's state counts as the right one.
     differing: VecMap<u32, bool>,
     /// The doubt from before a restart, or the finding that the state is wrong. It lasts until the
     /// state is confirmed or replaced.
     pub(super) doubt: Doubt,
     /// The index of the last comparison that has changed `doubt`.
     judged: u64,
-    /// For each member that fetches a snapshot from here, the index of the log's last entry and the time when it first asked.
+    /// For each member that fetches a snapshot from here, the index of the log's last entry and the
+    /// time when it first asked.
     transfers: VecMap<u32, (u64, Duration)>,
 }
 
@@ -106,14 +113,16 @@ impl Comparisons {
         self.rounds.entry(index).or_default()
     }
 
-    /// Returns from when this member is ready for the next regular comparison; `None` while it is computing a digest.
+    /// Returns from when this member is ready for the next regular comparison; `None` while it is
+    /// computing a digest.
     pub(super) fn rested_at(&self) -> Option<Duration> {
         self.running_since
             .is_none()
             .then(|| self.ended_at + (self.took * PAUSE_FACTOR).min(PAUSE_MAX))
     }
 
-    /// Returns the index of the last comparison that this member has taken part in, and the digests that it has of that comparison.
+    /// Returns the index of the last comparison that this member has taken part in, and the digests
+    /// that it has of that comparison.
     pub(super) fn latest(&self, me: u32) -> Option<(u64, BTreeMap<u32, Option<u64>>)> {
         let (index, round) = self
             .rounds
@@ -209,7 +218,8 @@ impl Comparisons {
             let Self {
                 equal, differing, ..
             } = self;
-            // A late digest only adds to the count of its round, and must not bring back an older result for the other members.
+            // A late digest only adds to the count of its round, and must not bring back an older
+            // result for the other members.
             let is_news = from == node || from == shared.config.me;
             if other == own && is_news {
                 equal.insert(node, command.index);
@@ -218,8 +228,8 @@ impl Comparisons {
                 }
             } else if other != own && (is_news || differing.contains_key(&node)) {
                 let is_right = differing.entry(node).or_default();
-                // A tie keeps the earlier result, because the member that has broken the tie before may be the member that is being
-                // repaired.
+                // A tie keeps the earlier result, because the member that has broken the tie before
+                // may be the member that is being repaired.
                 if round.count(own) != round.count(other) {
                     *is_right = round.count(own) > round.count(other);
                 }
@@ -256,7 +266,8 @@ impl Comparisons {
         }
     }
 
-    /// Declares that this member's state is right, and that the states which differ from it now are wrong.
+    /// Declares that this member's state is right, and that the states which differ from it now are
+    /// wrong.
     pub(super) fn trust_state(&mut self, shared: &mut Shared) {
         self.differing
             .values_mut()
@@ -265,7 +276,8 @@ impl Comparisons {
         self.save_doubt(shared);
     }
 
-    /// Notes a member's request for a snapshot, and asks for a comparison at its first request. Returns false if this member is no donor.
+    /// Notes a member's request for a snapshot, and asks for a comparison at its first request.
+    /// Returns false if this member is no donor.
     pub(super) fn may_donate(&mut self, shared: &mut Shared, to: u32) -> bool {
         if self.doubt(shared) != Doubt::None {
             shared.outputs.push_back(Output::NoDonor(to));
@@ -279,7 +291,8 @@ impl Comparisons {
         true
     }
 
-    /// Returns true while the last part of a member's snapshot waits for a third member to confirm this member's state.
+    /// Returns true while the last part of a member's snapshot waits for a third member to confirm
+    /// this member's state.
     pub(super) fn awaits_comparison(&self, shared: &Shared, to: u32) -> bool {
         let Some(&(after, asked_at)) = self.transfers.get(&to) else {
             return false;
@@ -295,7 +308,8 @@ impl Comparisons {
     }
 }
 
-/// Returns true if this member's state can be compared with the state of another member than `receiver`.
+/// Returns true if this member's state can be compared with the state of another member than
+/// `receiver`.
 fn can_compare_without(shared: &Shared, receiver: u32) -> bool {
     let is_peer = |(node, (_, stored)): (&u32, &(_, u64))| {
         let has_same_version = shared

@@ -1,8 +1,10 @@
-//! Compares what commands have done on the members, so that an `apply` that isn't deterministic is noticed.
+//! Compares what commands have done on the members, so that an `apply` that isn't deterministic is
+//! noticed.
 //!
-//! Shortly after it has applied commands, a member sends the digests of their replies. That names the command at fault. The
-//! module `comparing` finds the differences that no reply shows. While commands are rare and the
-//! state keeps up, their digests wait for that comparison, and share its datagrams.
+//! Shortly after it has applied commands, a member sends the digests of their replies. That names
+//! the command at fault. The module `comparing` finds the differences that no reply shows. While
+//! commands are rare and the state keeps up, their digests wait for that comparison, and share its
+//! datagrams.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -22,7 +24,8 @@ use crate::shared::Shared;
 const DELAY: Duration = Duration::from_millis(100);
 /// The number of commands whose digests are remembered.
 const KEPT: usize = 4096;
-/// The largest number of digests in one message. A busier replica only compares some of its commands.
+/// The largest number of digests in one message. A busier replica only compares some of its
+/// commands.
 const SENT: usize = 256;
 
 /// The digests of this member's latest commands, and the results of comparing them.
@@ -39,14 +42,16 @@ pub(super) struct RecentDigests {
     due: Option<Duration>,
     /// When to send the digests that are waiting for a comparison, if none has come by then.
     postponed_until: Option<Duration>,
-    /// The members that have reported congestion with their digests, and until when each report counts.
+    /// The members that have reported congestion with their digests, and until when each report
+    /// counts.
     congested: VecMap<u32, Duration>,
     /// The first difference from each member.
     pub(super) differences: VecMap<u32, CommandExcerpt>,
 }
 
 impl RecentDigests {
-    /// Records the effects of an applied batch. Even without any, the other members learn how far the state has got.
+    /// Records the effects of an applied batch. Even without any, the other members learn how far
+    /// the state has got.
     pub(super) fn note(&mut self, now: Duration, effects: Vec<Effect>) {
         for effect in effects {
             if effect.index != self.index + 1 {
@@ -75,7 +80,8 @@ impl RecentDigests {
         to_usize(self.index - self.sent.min(self.index)).min(SENT)
     }
 
-    /// Returns true if so many other voters are congested that the remaining voters are no majority.
+    /// Returns true if so many other voters are congested that the remaining voters are no
+    /// majority.
     pub(super) fn is_majority_congested(&self, shared: &Shared) -> bool {
         let congested = self
             .congested
@@ -176,7 +182,8 @@ impl RecentDigests {
         }
     }
 
-    /// Reports the first difference from a member. `equal` is the index of the last command after which none was seen.
+    /// Reports the first difference from a member. `equal` is the index of the last command after
+    /// which none was seen.
     pub(super) fn report_difference(
         &mut self,
         shared: &mut Shared,

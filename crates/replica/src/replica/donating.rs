@@ -1,5 +1,5 @@
-//! The donor's side of [catching up](super::catching_up). It pins a snapshot and the entries after that snapshot until the other member has
-//! them, and sends both in the bulk stream.
+//! The donor's side of [catching up](super::catching_up). It pins a snapshot and the entries after
+//! that snapshot until the other member has them, and sends both in the bulk stream.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -22,14 +22,16 @@ use crate::shared::Shared;
 const ENTRIES_BYTES: usize = 32 << 10;
 /// This many pieces wait in the stream, so that it doesn't run dry while the next piece is read.
 const PIECES_AHEAD: usize = 4;
-/// The archive's file may take this many times `log_bytes`, besides twice the snapshot. While a snapshot crosses a link that is faster than
-/// the writes, fewer bytes are written than the snapshot has.
+/// The archive's file may take this many times `log_bytes`, besides twice the snapshot. While a
+/// snapshot crosses a link that is faster than the writes, fewer bytes are written than the
+/// snapshot has.
 const ARCHIVE_LOGS: u64 = 32;
 /// This many times the log's size may wait in memory for the archive's file.
 const WAITING_LOGS: usize = 6;
 /// A pin ends after this long without a request, if its member is gone or has caught up elsewhere.
 const ABSENCE_MAX: Duration = Duration::from_mins(5);
-/// Any pin ends after this long without a request. The member may need that time to load its snapshot.
+/// Any pin ends after this long without a request. The member may need that time to load its
+/// snapshot.
 const SILENCE_MAX: Duration = Duration::from_hours(1);
 
 /// What a transfer sends next.
@@ -229,7 +231,8 @@ impl Donor {
             .filter_map(|it| it.snapshot.as_ref()?.file)
     }
 
-    /// Returns for each member that is being sent a snapshot the bytes so far, and the snapshot's size.
+    /// Returns for each member that is being sent a snapshot the bytes so far, and the snapshot's
+    /// size.
     pub(super) fn progress(&self) -> impl Iterator<Item = (u32, (u64, u64))> {
         self.pins
             .iter()
@@ -239,7 +242,8 @@ impl Donor {
             })
     }
 
-    /// Ends all transfers, because the term or the log has changed. The pins stay, so that the members can resume.
+    /// Ends all transfers, because the term or the log has changed. The pins stay, so that the
+    /// members can resume.
     pub(super) fn interrupt(&mut self, shared: &mut Shared) {
         for (to, pin) in &mut self.pins {
             pin.send(shared, *to, Piece::Wait, None);
@@ -296,14 +300,15 @@ impl Donor {
         {
             return send_piece(shared, to, fetch.number, Piece::Wait);
         }
-        // If this member is stuck at a command, it can't make a snapshot. Its entries may still help, as one of them may skip the command
-        // at which the other member is stuck.
+        // If this member is stuck at a command, it can't make a snapshot. Its entries may still
+        // help, as one of them may skip the command at which the other member is stuck.
         let has_use_for_entries = fetch.snapshot_after.is_none() || shared.progress.stall.is_some();
         let common = log
             .last_common_position(&fetch.ends)
             .or_else(|| self.archive.last_common_position(&fetch.ends));
         let next = if let Some(after) = common.filter(|_| has_use_for_entries) {
-            // Each member has its own stream from the sequencer, so this member may be behind the member that asks.
+            // Each member has its own stream from the sequencer, so this member may be behind the
+            // member that asks.
             if after.index >= last.min(fetch.until)
                 && (after.index < fetch.until || fetch.snapshot_after.is_some())
             {
@@ -341,7 +346,8 @@ impl Donor {
         });
     }
 
-    /// Returns the snapshot that a member has begun to fetch, or else a snapshot after which this member has all entries.
+    /// Returns the snapshot that a member has begun to fetch, or else a snapshot after which this
+    /// member has all entries.
     fn choose_snapshot(&self, shared: &Shared, to: u32, fetch: &Fetch) -> Option<(Snapshot, Next)> {
         let pinned = || self.pins.values().filter_map(|it| it.snapshot.as_ref());
         let own = self.pins.get(&to).and_then(|it| it.snapshot.as_ref());
@@ -355,7 +361,8 @@ impl Donor {
                 .chain(pinned())
                 .filter(|it| shared.is_agreed(it))
         };
-        // Snapshots at different indices may have the same bytes. The member has the metadata of the snapshot that is pinned for it.
+        // Snapshots at different indices may have the same bytes. The member has the metadata of
+        // the snapshot that is pinned for it.
         let begun = fetch.begun.and_then(|(file, offset)| {
             Some((
                 own.into_iter()
@@ -444,7 +451,8 @@ impl Donor {
             if let Some(entries) = chunk.and_then(|it| it.decode(bytes, after.index)) {
                 return pin.send_entries(shared, part.to, (after, until), entries);
             }
-            // Unless the chunk was dropped meanwhile, the file is damaged. The member then gets a snapshot.
+            // Unless the chunk was dropped meanwhile, the file is damaged. The member then gets a
+            // snapshot.
             if chunk.is_some() {
                 self.archive.clear();
             }
@@ -459,7 +467,8 @@ impl Donor {
         }
     }
 
-    /// Ends the pins that are no longer needed, and moves the pinned entries from the memory to the archive's file.
+    /// Ends the pins that are no longer needed, and moves the pinned entries from the memory to the
+    /// archive's file.
     pub(super) fn tidy(&mut self, shared: &mut Shared) {
         self.pins.retain(|node, pin| {
             let stored = shared

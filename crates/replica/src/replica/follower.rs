@@ -1,4 +1,5 @@
-//! What every member of a term does with the term's entries: it moves them into its log, and acknowledges what it has stored.
+//! What every member of a term does with the term's entries: it moves them into its log, and
+//! acknowledges what it has stored.
 
 use alloc::vec::Vec;
 use core::mem::replace;
@@ -60,7 +61,8 @@ impl Follower {
         follower
     }
 
-    /// Moves entries from the tail into the log. What has to stay in the tail is bounded, since committed entries can be fetched later.
+    /// Moves entries from the tail into the log. What has to stay in the tail is bounded, since
+    /// committed entries can be fetched later.
     pub(super) fn fill_log(&mut self, shared: &mut Shared) {
         let Some(following) = &shared.following else {
             return;
@@ -77,15 +79,17 @@ impl Follower {
                 shared.save(Change::Append(entry));
                 shared.save_committed();
             }
-            // Sound logs have agreed on this term, so its beginning has all that was committed before. A log that was lost during the term
-            // also needs all that it has acknowledged since.
+            // Sound logs have agreed on this term, so its beginning has all that was committed
+            // before. A log that was lost during the term also needs all that it has acknowledged
+            // since.
             if shared.log.condition != LogCondition::Sound && shared.log.last().index >= needed {
                 shared.save(Change::Condition(shared.log.history, LogCondition::Sound));
             }
         }
         let (first, may_pause) = (shared.tail.before(), !shared.is_sequencer());
         shared.tail.trim(shared.config.buffer_bytes, committed);
-        // Entries that are dropped here would cross the link twice, and a narrow link could then never close the gap.
+        // Entries that are dropped here would cross the link twice, and a narrow link could then
+        // never close the gap.
         if shared.tail.before() != first && may_pause {
             self.set_paused(shared, true);
         }
@@ -114,7 +118,8 @@ impl Follower {
         }
     }
 
-    /// Acknowledges what this member has stored, once that includes all entries from before its admission.
+    /// Acknowledges what this member has stored, once that includes all entries from before its
+    /// admission.
     pub(super) fn report_stored(&mut self, shared: &mut Shared) {
         let Some(following) = shared.following.as_ref() else {
             return;

@@ -1,4 +1,5 @@
-//! Whether the replica can serve now. Work counts as *overdue* once it has waited for half of the callers' timeout, but for 2 to 30 s.
+//! Whether the replica can serve now. Work counts as *overdue* once it has waited for half of the
+//! callers' timeout, but for 2 to 30 s.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use core::time::Duration;
@@ -71,7 +72,8 @@ struct Sample {
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Health {
-    /// The steps in which the log has changed. Only the first step may be overdue when a step is added.
+    /// The steps in which the log has changed. Only the first step may be overdue when a step is
+    /// added.
     samples: VecDeque<Sample>,
     /// The last sequencer.
     sequencer: Option<u32>,

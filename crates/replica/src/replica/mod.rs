@@ -1,5 +1,6 @@
-//! The replica's state machine. It passes each input to the part that the input concerns. Each part owns its state, and works on the
-//! [`Shared`] log and links. A part that needs a change of the term or of the whole log returns a [`Transition`].
+//! The replica's state machine. It passes each input to the part that the input concerns. Each part
+//! owns its state, and works on the [`Shared`] log and links. A part that needs a change of the
+//! term or of the whole log returns a [`Transition`].
 
 mod applying;
 mod calls;
@@ -101,8 +102,9 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`], or the initial one. The
-    /// whole log must be durable once the first record is reported as saved.
+    /// Creates a replica from its stored log. The caller's state must be that of [`Log::snapshot`],
+    /// or the initial one. The whole log must be durable once the first record is reported as
+    /// saved.
     pub fn new(config: Config, log: Log, now: Duration) -> Self {
         let mut replica = Self {
             shared: Shared::new(config, log, now),
@@ -128,7 +130,8 @@ impl Replica {
         replica
     }
 
-    /// Returns the next output, and gives the packets for other nodes to `peers`. Commands issued since the last call share a message.
+    /// Returns the next output, and gives the packets for other nodes to `peers`. Commands issued
+    /// since the last call share a message.
     pub fn poll_output(&mut self, now: Duration, peers: &mut Peers) -> Option<Output> {
         self.shared.now = now;
         if self.shared.outputs.is_empty() {
@@ -142,8 +145,8 @@ impl Replica {
         {
             self.reads.waiting.push(number);
         }
-        // A snapshot can only begin between two batches of commands. It has priority, or a steady flow of commands would never let it
-        // start.
+        // A snapshot can only begin between two batches of commands. It has priority, or a steady
+        // flow of commands would never let it start.
         self.shared
             .outputs
             .pop_front()
@@ -235,10 +238,12 @@ impl Replica {
         self.donor.archive.has_file()
     }
 
-    /// Sets the nodes that run the replica and are on this node's ring. Call this after each change of the ring, even if the nodes are the
-    /// same, and after each change within a ring. The replica starts once this node is among them.
+    /// Sets the nodes that run the replica and are on this node's ring. Call this after each change
+    /// of the ring, even if the nodes are the same, and after each change within a ring. The
+    /// replica starts once this node is among them.
     ///
-    /// A running term continues regardless. A member that is missing here is only probed, and is given up if it doesn't answer.
+    /// A running term continues regardless. A member that is missing here is only probed, and is
+    /// given up if it doesn't answer.
     pub fn on_members(&mut self, now: Duration, members: &BTreeSet<u32>) {
         self.shared.now = now;
         self.shared.members.clone_from(members);
@@ -306,14 +311,16 @@ impl Replica {
         self.applier.backlog.is_congested(timeout)
     }
 
-    /// Handles a packet from [`Peers::on_datagram`]. Returns false if a message in it can't be decoded.
+    /// Handles a packet from [`Peers::on_datagram`]. Returns false if a message in it can't be
+    /// decoded.
     pub fn on_packet(
         &mut self,
         now: Duration,
         peers: &mut Peers,
         Packet { from, body, .. }: Packet,
     ) -> bool {
-        // A packet from an unknown node is ignored. A new node repeats its hello until the ring has reported it.
+        // A packet from an unknown node is ignored. A new node repeats its hello until the ring has
+        // reported it.
         let is_known = self.shared.members.contains(&from)
             || self.shared.voters.contains(from)
             || self.shared.links.backlog(from).is_some();
@@ -491,7 +498,8 @@ impl Replica {
         self.advance();
     }
 
-    /// Reports the end of an [`Output::Load`]. If the file was damaged, the state is fetched from another member.
+    /// Reports the end of an [`Output::Load`]. If the file was damaged, the state is fetched from
+    /// another member.
     ///
     /// # Panics
     ///
@@ -510,8 +518,8 @@ impl Replica {
         self.advance();
     }
 
-    /// Reports the end of an [`Output::Compact`]. Its file, if it needed one, must be durable. After an error, the snapshot is tried again
-    /// later.
+    /// Reports the end of an [`Output::Compact`]. Its file, if it needed one, must be durable.
+    /// After an error, the snapshot is tried again later.
     pub fn on_compacted<E>(&mut self, now: Duration, result: Result<Option<SnapshotFile>, E>) {
         self.shared.now = now;
         if let Some((snapshot, members)) = self.applier.on_compacted(
@@ -538,26 +546,29 @@ impl Replica {
         self.advance();
     }
 
-    /// Sends the bytes that an [`Output::ReadPart`] has asked for. If they can't be read, don't call this: the other member then asks
-    /// another donor.
+    /// Sends the bytes that an [`Output::ReadPart`] has asked for. If they can't be read, don't
+    /// call this: the other member then asks another donor.
     pub fn on_part_read(&mut self, part: Part, bytes: Bytes) {
         self.donor.on_part_read(&mut self.shared, part, bytes);
     }
 
-    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew, from another donor if possible.
+    /// Reports the end of an [`Output::WritePart`]. If it has failed, the snapshot is fetched anew,
+    /// from another donor if possible.
     pub fn on_part_written(&mut self, now: Duration, is_written: bool) {
         self.shared.now = now;
         self.catch_up.on_part_written(now, is_written);
         self.advance();
     }
 
-    /// Reports that a snapshot's file has a wrong checksum or can't be read. A new snapshot is then made from the state.
+    /// Reports that a snapshot's file has a wrong checksum or can't be read. A new snapshot is then
+    /// made from the state.
     pub fn on_file_damaged(&mut self, file: SnapshotFile) {
         self.donor.on_file_damaged(file);
         self.shared.damaged = Some(file).filter(|_| self.shared.log.file() == Some(file));
     }
 
-    /// Reports the end of an [`Output::WriteArchive`]. If it has failed, the members that need these entries get another snapshot.
+    /// Reports the end of an [`Output::WriteArchive`]. If it has failed, the members that need
+    /// these entries get another snapshot.
     pub fn on_archived(&mut self, is_written: bool) {
         self.donor.archive.on_written(is_written);
         self.donor.tidy(&mut self.shared);
@@ -592,7 +603,8 @@ impl Replica {
             .take_pieces(&mut self.shared, &mut self.follower);
         self.carry_out(next);
         self.follower.fill_log(&mut self.shared);
-        // Even without news, a state that was loaded meanwhile has to get the entries that were committed before.
+        // Even without news, a state that was loaded meanwhile has to get the entries that were
+        // committed before.
         let next = self
             .applier
             .on_committed(&mut self.shared)

@@ -1,5 +1,5 @@
-//! Draws the conclusions from the [checks](crate::probes) of the other members: a follower gives up a sequencer that is gone or sick, and
-//! the sequencer drops silent members.
+//! Draws the conclusions from the [checks](crate::probes) of the other members: a follower gives up
+//! a sequencer that is gone or sick, and the sequencer drops silent members.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -23,7 +23,8 @@ pub(super) struct Monitor {
 }
 
 impl Monitor {
-    /// Returns the members that the sequencer drops if they are silent: members that the ring has lost, or with overdue leases.
+    /// Returns the members that the sequencer drops if they are silent: members that the ring has
+    /// lost, or with overdue leases.
     fn suspected(&self, shared: &Shared) -> impl Iterator<Item = u32> {
         let members = shared
             .following
@@ -100,7 +101,8 @@ impl Monitor {
         None
     }
 
-    /// As the sequencer, drops the suspected members that are silent, and ends the term if no majority answers.
+    /// As the sequencer, drops the suspected members that are silent, and ends the term if no
+    /// majority answers.
     fn judge_followers(
         &self,
         shared: &mut Shared,
@@ -111,8 +113,8 @@ impl Monitor {
         let probes = &following.probes;
         let answers = |node| node == shared.config.me || !probes.is_silent(node, true, tolerance);
         let is_quorate = shared.voters.is_majority(|node, disk| {
-            // A voter that isn't admitted yet counts until it is silent, which gives it time to send a hello. A voter with another disk
-            // will never count.
+            // A voter that isn't admitted yet counts until it is silent, which gives it time to
+            // send a hello. A voter with another disk will never count.
             answers(node) && following.disk_of(node).is_none_or(|it| it == disk)
         });
         if !is_quorate {
@@ -145,7 +147,8 @@ fn judge_sequencer(shared: &mut Shared, peers: &Peers, tolerance: u32) -> Option
     ) {
         return Some(Transition::GiveUpSequencer(Some(*term)));
     }
-    // This member may itself be the sick one. That does no harm: if the sequencer is well, it admits this member again.
+    // This member may itself be the sick one. That does no harm: if the sequencer is well, it
+    // admits this member again.
     probes
         .is_silent(*sequencer, shared.members.contains(sequencer), tolerance)
         .then_some(Transition::GiveUpSequencer(None))
@@ -159,7 +162,8 @@ pub(super) fn answer_probe(
     probe: Probe,
 ) {
     let read_index = match (sequencer, probe.purpose) {
-        // A member whose admission has ended gets no answer. It then sends a hello, and is admitted again.
+        // A member whose admission has ended gets no answer. It then sends a hello, and is admitted
+        // again.
         (Some(sequencer), _) if !sequencer.has_admitted(shared, from, probe.admission) => return,
         (Some(sequencer), Purpose::Barrier { wants_lease, .. }) => {
             sequencer.read_index(shared, from, wants_lease)

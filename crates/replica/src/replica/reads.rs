@@ -1,7 +1,8 @@
 //! Linearizable reads.
 //!
-//! With a [lease](crate::lease), a replica answers reads from its own copy. Without one, it sends a *read barrier*: the sequencer answers
-//! with the committed index, and a majority confirms that no later term has begun (Raft's read index).
+//! With a [lease](crate::lease), a replica answers reads from its own copy. Without one, it sends a
+//! *read barrier*: the sequencer answers with the committed index, and a majority confirms that no
+//! later term has begun (Raft's read index).
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,7 +17,8 @@ use crate::lease::Lease;
 use crate::output::Output;
 use crate::shared::Shared;
 
-/// A request to all voters to confirm that the term is still current. Linearizable reads wait for it.
+/// A request to all voters to confirm that the term is still current. Linearizable reads wait for
+/// it.
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct ReadBarrier {
@@ -100,7 +102,8 @@ impl Reads {
     fn usable_lease(&self, shared: &Shared, follower: &Follower) -> Option<Lease> {
         let following = shared.following.as_ref().filter(|_| shared.serves())?;
         let lease = self.lease;
-        // The sequencer knows exactly what is committed. A follower has to assume that everything it has acknowledged is committed.
+        // The sequencer knows exactly what is committed. A follower has to assume that everything
+        // it has acknowledged is committed.
         let known = if following.is_sequencer {
             following.commit_index
         } else {
@@ -116,7 +119,8 @@ impl Reads {
         let Some(following) = following.filter(|_| serves && self.barrier.is_none()) else {
             return;
         };
-        // A lease makes commands wait for this member. That is only fair while it keeps up, and is near enough to use the lease.
+        // A lease makes commands wait for this member. That is only fair while it keeps up, and is
+        // near enough to use the lease.
         let is_lease_fair = following.is_sequencer
             || shared.voters.has_vote(me, shared.disk)
                 && shared.saves.done == shared.saves.issued
@@ -190,7 +194,8 @@ impl Reads {
         }
     }
 
-    /// Answers the reads whose barrier a majority has confirmed, once the state has reached the read index.
+    /// Answers the reads whose barrier a majority has confirmed, once the state has reached the
+    /// read index.
     pub(super) fn answer(&mut self, shared: &mut Shared, mut sequencer: Option<&mut Sequencer>) {
         loop {
             let is_reached = |it: &ReadIndex| shared.progress.applied >= it.committed;

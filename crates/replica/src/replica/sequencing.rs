@@ -1,8 +1,10 @@
-//! The path of an entry: a member sends its commands to the sequencer, which appends them and sends them to all followers. Each follower
-//! acknowledges what it has stored, and the sequencer tells all followers what is committed.
+//! The path of an entry: a member sends its commands to the sequencer, which appends them and sends
+//! them to all followers. Each follower acknowledges what it has stored, and the sequencer tells
+//! all followers what is committed.
 //!
-//! Each follower has its own queue and its own stream, so a slow follower delays no other. A follower that falls too far behind misses
-//! committed entries, and [fetches](super::catching_up) them.
+//! Each follower has its own queue and its own stream, so a slow follower delays no other. A
+//! follower that falls too far behind misses committed entries, and [fetches](super::catching_up)
+//! them.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -29,11 +31,14 @@ use crate::writers::Writers;
 
 /// A message with entries ends with the entry that exceeds this many bytes.
 const APPEND_BYTES: usize = 32 << 10;
-/// The followers learn this much later what the others have stored. They only need that for their status, and to choose a donor.
+/// The followers learn this much later what the others have stored. They only need that for their
+/// status, and to choose a donor.
 const ROSTER_DELAY: Duration = Duration::from_millis(100);
-/// The only writer gets the sequencer's role after this number of batches, and then saves a round trip for each batch.
+/// The only writer gets the sequencer's role after this number of batches, and then saves a round
+/// trip for each batch.
 const WRITER_BATCHES: u32 = 2;
-/// The role only moves to the sole writer if the round trip to that writer takes at least this long.
+/// The role only moves to the sole writer if the round trip to that writer takes at least this
+/// long.
 const WRITER_DISTANCE: Duration = Duration::from_millis(3);
 
 /// A member that the sequencer has admitted to its term.
@@ -42,7 +47,8 @@ const WRITER_DISTANCE: Duration = Duration::from_millis(3);
 struct AdmittedMember {
     /// The session number in the hello message for which the member was admitted.
     session: u64,
-    /// The random number that the member's requests have to carry. Requests from before this admission therefore don't count.
+    /// The random number that the member's requests have to carry. Requests from before this
+    /// admission therefore don't count.
     admission: u64,
     /// The identity of its log.
     disk: DiskId,
@@ -76,19 +82,23 @@ pub(super) struct Sequencer {
     start: Reading,
     /// The other members that follow the term, by node id.
     followers: VecMap<u32, AdmittedMember>,
-    /// The nodes that were dropped for their silence. They don't count as members, even while the ring still has them.
+    /// The nodes that were dropped for their silence. They don't count as members, even while the
+    /// ring still has them.
     dropped: BTreeSet<u32>,
     /// The read leases.
     grants: Grants,
-    /// When the read leases of earlier terms have expired; `None` afterwards. Nothing is committed until then.
+    /// When the read leases of earlier terms have expired; `None` afterwards. Nothing is committed
+    /// until then.
     commits_from: Option<Duration>,
-    /// The command at which each member has last panicked, and whether an operator has asked that member to skip it.
+    /// The command at which each member has last panicked, and whether an operator has asked that
+    /// member to skip it.
     panicked: VecMap<u32, (u64, bool)>,
     /// When something first happened that the last comparison of the states doesn't cover.
     uncompared_since: Option<Duration>,
     /// True if a donor waits for the next comparison.
     is_comparison_urgent: bool,
-    /// The index of the entry that all members have to store before their new version comes into force.
+    /// The index of the entry that all members have to store before their new version comes into
+    /// force.
     upgrade_barrier: Option<u64>,
     /// True once this term has the entry that brings the new version into force.
     has_upgraded: bool,
@@ -156,7 +166,8 @@ impl Sequencer {
         let mut this = Self {
             proposal,
             start: shared.clock.reading,
-            // Every read lease of an earlier term was requested before this term began, so it has expired after one lease duration.
+            // Every read lease of an earlier term was requested before this term began, so it has
+            // expired after one lease duration.
             commits_from: Some(shared.now + shared.config.lease),
             writers: Writers::new(shared.now),
             ..Self::default()
@@ -193,8 +204,9 @@ impl Sequencer {
         self.update_members(shared);
     }
 
-    /// Lets a member follow this sequencer's term. Does nothing if the member is admitted already, has promised a later term, has
-    /// quarantined this term, or has a retired disk or the log of another cluster.
+    /// Lets a member follow this sequencer's term. Does nothing if the member is admitted already,
+    /// has promised a later term, has quarantined this term, or has a retired disk or the log of
+    /// another cluster.
     pub(super) fn admit(&mut self, shared: &mut Shared, node: u32) {
         self.forget_dismissed(shared);
         let Some(hello) = shared.hellos.get(&node) else {
@@ -208,7 +220,8 @@ impl Sequencer {
             return;
         }
         if shared.links.backlog(node).is_none() {
-            // The stream has ended because the member is gone. It sends a new hello when it returns.
+            // The stream has ended because the member is gone. It sends a new hello when it
+            // returns.
             return;
         }
         let follower = AdmittedMember {
@@ -216,7 +229,8 @@ impl Sequencer {
             session,
             admission: shared.random(),
             disk,
-            // This member's own log doesn't have the tail's entries yet, so the follower couldn't fetch them from here.
+            // This member's own log doesn't have the tail's entries yet, so the follower couldn't
+            // fetch them from here.
             queue: shared.tail.clone(),
             committed: 0,
             needs_roster: false,
@@ -226,7 +240,8 @@ impl Sequencer {
         following.stored.insert(node, (disk, 0));
         following.ready.remove(&node);
         following.probes.on_answer(node);
-        // The member may have come back with another disk, so that this sequencer has no majority any more.
+        // The member may have come back with another disk, so that this sequencer has no majority
+        // any more.
         following.probes.request();
         self.followers.insert(node, follower);
         self.dropped.remove(&node);
@@ -246,9 +261,11 @@ impl Sequencer {
         shared.send(node, &Message::Admission(Box::new(admission)));
     }
 
-    /// Recomputes the members of the term: the followers, and the members of the ring that haven't been dropped.
+    /// Recomputes the members of the term: the followers, and the members of the ring that haven't
+    /// been dropped.
     ///
-    /// All followers use the sequencer's list. A follower's own ring may have lost healthy nodes because that follower is sick.
+    /// All followers use the sequencer's list. A follower's own ring may have lost healthy nodes
+    /// because that follower is sick.
     pub(super) fn update_members(&mut self, shared: &mut Shared) {
         self.forget_dismissed(shared);
         let mut members = &shared.related_ring_members() - &self.dropped;
@@ -289,7 +306,8 @@ impl Sequencer {
                 }
                 self.publish_roster();
             }
-            // The successor's log must stay complete. Members repeat their requests in the next term.
+            // The successor's log must stay complete. Members repeat their requests in the next
+            // term.
             _ if self.handover.is_some() => {}
             Request::Commands(batch) => {
                 self.writers.record_batches(now, from, 1);
@@ -332,7 +350,8 @@ impl Sequencer {
             && let Some((_, stored)) = following.stored.get_mut(&from)
         {
             if replace(stored, index) == 0 {
-                // A member that has caught up may get a vote now. Its state may have been damaged while it was away.
+                // A member that has caught up may get a vote now. Its state may have been damaged
+                // while it was away.
                 self.uncompared_since.get_or_insert(now);
                 self.publish_roster();
             } else if !self.followers.is_empty() {
@@ -390,8 +409,8 @@ impl Sequencer {
             .majority_index
             .min(self.grants.commit_limit(shared.now, stored));
         self.commits_from.take_if(|at| *at <= shared.now);
-        // As in Raft, an entry of an earlier term is only committed together with an entry of this term. A log without that later entry
-        // can't win the next election.
+        // As in Raft, an entry of an earlier term is only committed together with an entry of this
+        // term. A log without that later entry can't win the next election.
         if index >= following.first_index && self.commits_from.is_none() {
             following.commit_index = following.commit_index.max(index);
         }
@@ -438,7 +457,8 @@ impl Sequencer {
             if follower.is_paused {
                 follower.queue.trim(0, committed);
             }
-            // A paused member only learns how far the log has got, and only as often as the roster changes.
+            // A paused member only learns how far the log has got, and only as often as the roster
+            // changes.
             let wants_news = !follower.is_paused || follower.needs_roster;
             while shared.links.can_send(node) {
                 let handover = self.handover.as_mut();
@@ -468,7 +488,8 @@ impl Sequencer {
         }
     }
 
-    /// Ends the term of this sequencer if a member can't follow it, or another member is better placed for the role.
+    /// Ends the term of this sequencer if a member can't follow it, or another member is better
+    /// placed for the role.
     pub(super) fn consider_next_term(
         &mut self,
         shared: &Shared,
@@ -538,7 +559,8 @@ impl Sequencer {
 
         match (stored, self.upgrade_barrier) {
             (None, _) => self.upgrade_barrier = None,
-            // A hello may be from a process that has been rolled back since. Storing one more entry proves that the process still runs.
+            // A hello may be from a process that has been rolled back since. Storing one more entry
+            // proves that the process still runs.
             (Some(_), None) => {
                 self.upgrade_barrier = Some(next);
                 self.append(shared, EntryKind::Compare);
@@ -562,7 +584,8 @@ impl Sequencer {
         if self.is_comparison_urgent {
             return Some(shared.now);
         }
-        // Each term has its own pause, so that the many replicas of a node don't all compare at the same moment.
+        // Each term has its own pause, so that the many replicas of a node don't all compare at the
+        // same moment.
         let pause =
             pause_min + pause_min * u32::from(self.proposal.term.nonce.to_le_bytes()[0]) / 512;
         Some(

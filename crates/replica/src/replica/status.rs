@@ -1,5 +1,6 @@
-//! The [`Status`] of a replica, for the program and its operators: whether it serves, how far it has got, and whom it is waiting for. This
-//! file also has the invariants that simulations check after each step.
+//! The [`Status`] of a replica, for the program and its operators: whether it serves, how far it
+//! has got, and whom it is waiting for. This file also has the invariants that simulations check
+//! after each step.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use core::time::Duration;
@@ -14,7 +15,8 @@ use crate::format::stored::{Doubt, LogCondition, Voters};
 use crate::output::CommandExcerpt;
 use crate::voter::Identity;
 
-/// The condition of one replica. Indices count the entries of the log, each of which may hold many commands.
+/// The condition of one replica. Indices count the entries of the log, each of which may hold many
+/// commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -27,7 +29,8 @@ pub struct Status {
     pub unavailability: Option<UnavailabilityReason>,
     /// The nodes of which a majority must store a command.
     pub voters: BTreeSet<NodeId>,
-    /// True if this node is a voter, and its vote belongs to this log. A new disk has to catch up before it gets the vote.
+    /// True if this node is a voter, and its vote belongs to this log. A new disk has to catch up
+    /// before it gets the vote.
     pub has_vote: bool,
     /// The nodes that run a replica and are on this node's ring.
     pub members: BTreeSet<NodeId>,
@@ -35,23 +38,27 @@ pub struct Status {
     pub sequencer: Option<NodeId>,
     /// The voters that this replica is waiting for, to elect a sequencer or to commit an entry.
     pub awaited: BTreeSet<NodeId>,
-    /// The awaited voters that take no part in the search for a term: they don't answer, or follow a sequencer that this node can't reach.
+    /// The awaited voters that take no part in the search for a term: they don't answer, or follow
+    /// a sequencer that this node can't reach.
     pub silent: BTreeSet<NodeId>,
     /// The index of the last entry that the state has.
     pub applied: u64,
     /// The index of the last entry that is known to be committed.
     pub committed: u64,
-    /// The index of the state's last command, or `epoch` if that is higher. In the first epoch, this is the number of commands.
+    /// The index of the state's last command, or `epoch` if that is higher. In the first epoch,
+    /// this is the number of commands.
     pub commands: u64,
-    /// 0 until the replica is restored or forced to go on, which may undo acknowledged commands. The indices of commands then jump, and
-    /// continue after this number, so that no index is used twice. It is about the time of the jump, in microseconds since 1970.
+    /// 0 until the replica is restored or forced to go on, which may undo acknowledged commands.
+    /// The indices of commands then jump, and continue after this number, so that no index is used
+    /// twice. It is about the time of the jump, in microseconds since 1970.
     pub epoch: u64,
-    /// The version of the state that is in force. Until it has risen, a newer release of the program can be rolled back.
+    /// The version of the state that is in force. Until it has risen, a newer release of the
+    /// program can be rolled back.
     pub version: u32,
     /// True if this program has a newer version of the state, which isn't in force yet.
     pub is_upgrading: bool,
-    /// True if this node's state differs from another node's state, and isn't known to be the right one. It then gives no snapshot to
-    /// other nodes, and makes no backup.
+    /// True if this node's state differs from another node's state, and isn't known to be the right
+    /// one. It then gives no snapshot to other nodes, and makes no backup.
     pub is_in_doubt: bool,
     /// For each voter and member, the number of entries that it hasn't stored in this term. Except
     /// on the sequencer, this may be 0.1 s old, or 1.6 s while all members have stored the same.
@@ -71,24 +78,29 @@ pub struct Status {
     /// The voters that are ready, and keep up with storing the term's entries. Draining and
     /// removing a node rely on these voters.
     pub healthy_voters: BTreeSet<NodeId>,
-    /// For each member, the index of its state's last command. For other nodes, this is their last report that has arrived.
+    /// For each member, the index of its state's last command. For other nodes, this is their last
+    /// report that has arrived.
     pub commands_by_node: BTreeMap<NodeId, u64>,
-    /// For each member that is fetching a snapshot from this node, the bytes sent so far and the snapshot's size.
+    /// For each member that is fetching a snapshot from this node, the bytes sent so far and the
+    /// snapshot's size.
     pub sending: BTreeMap<NodeId, (u64, u64)>,
-    /// The size of the old entries that this node keeps on disk for members that are catching up, in bytes.
+    /// The size of the old entries that this node keeps on disk for members that are catching up,
+    /// in bytes.
     pub archive_bytes: u64,
     /// How often the sequencer's role has moved to another node since this replica was opened.
     pub sequencer_changes: u64,
     /// How many snapshots this node has fetched since this replica was opened.
     pub snapshots_fetched: u64,
-    /// The index of the last entry after which this node has compared its state; 0 before the first comparison.
+    /// The index of the last entry after which this node has compared its state; 0 before the first
+    /// comparison.
     pub compared: u64,
     /// The digests of the members' states after that entry; `None` for a state that has no digest.
     pub digests: BTreeMap<NodeId, Option<u64>>,
 }
 
 impl Status {
-    /// Returns how many more of the [healthy voters](Status::healthy_voters) may fail; `None` if they are no majority.
+    /// Returns how many more of the [healthy voters](Status::healthy_voters) may fail; `None` if
+    /// they are no majority.
     #[must_use]
     pub fn failures_tolerated(&self) -> Option<usize> {
         self.healthy_voters
@@ -142,18 +154,21 @@ impl Replica {
         self.comparisons.doubt(&self.shared) == Doubt::Wrong
     }
 
-    /// Returns true if this member's state has lagged for seconds, while another member's state is further.
+    /// Returns true if this member's state has lagged for seconds, while another member's state is
+    /// further.
     pub fn is_outpaced(&self) -> bool {
         self.health.is_lagging(&self.shared, self.shared.now)
             && !self.members_past(self.commands() + 1).is_empty()
     }
 
-    /// Returns when [`Replica::not_ready`] may change by itself. Call [`Replica::on_timeout`] then, to keep it and the status true.
+    /// Returns when [`Replica::not_ready`] may change by itself. Call [`Replica::on_timeout`] then,
+    /// to keep it and the status true.
     pub fn health_timeout(&self) -> Option<Duration> {
         self.health.next_deadline(&self.shared, self.shared.now)
     }
 
-    /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the state may be read, though it may lag.
+    /// Returns false while the caller's state is wrong, and waits for a snapshot. Otherwise the
+    /// state may be read, though it may lag.
     pub fn has_state(&self) -> bool {
         !self.shared.progress.is_invalid
     }
@@ -168,7 +183,8 @@ impl Replica {
         self.shared.progress.commands
     }
 
-    /// Returns the index of the last command that the present epoch has kept of the earlier epoch; 0 in the first epoch.
+    /// Returns the index of the last command that the present epoch has kept of the earlier epoch;
+    /// 0 in the first epoch.
     pub fn commands_before_epoch(&self) -> u64 {
         self.shared.progress.before_epoch
     }
@@ -188,14 +204,16 @@ impl Replica {
         &self.shared.committed_voters
     }
 
-    /// Returns true if this member has stored all that was committed when it joined its term, and the latest voters are committed.
+    /// Returns true if this member has stored all that was committed when it joined its term, and
+    /// the latest voters are committed.
     pub fn has_stored_all(&self) -> bool {
         self.shared.following.as_ref().is_some_and(|it| {
             self.follower.ack_sent_index > 0 && it.commit_index >= it.voters_index
         })
     }
 
-    /// Returns true if this log is new, a copy or damaged, and hasn't been repaired yet. The empty log of a first voter lacks nothing.
+    /// Returns true if this log is new, a copy or damaged, and hasn't been repaired yet. The empty
+    /// log of a first voter lacks nothing.
     pub fn lacks_data(&self) -> bool {
         let is_first_voter = self
             .shared
@@ -239,7 +257,8 @@ impl Replica {
         }
     }
 
-    /// Returns the random number that all logs of this replica share; `None` while this log is empty.
+    /// Returns the random number that all logs of this replica share; `None` while this log is
+    /// empty.
     pub fn history(&self) -> Option<u64> {
         (!self.shared.log.is_empty()).then_some(self.shared.log.history.id)
     }
@@ -254,8 +273,9 @@ impl Replica {
         self.sequencer.is_some()
     }
 
-    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired. During a term,
-    /// the list comes from the sequencer, and includes nodes that the ring has lost but that still answer the sequencer.
+    /// Returns the members, without those whose logs are from another first start, and those whose
+    /// disks are retired. During a term, the list comes from the sequencer, and includes nodes that
+    /// the ring has lost but that still answer the sequencer.
     pub fn related_members(&self) -> BTreeSet<u32> {
         self.shared.related_members()
     }
@@ -376,7 +396,8 @@ impl Replica {
         }
     }
 
-    /// Checks the invariants. This takes time in proportion to the log, so it is meant for simulations.
+    /// Checks the invariants. This takes time in proportion to the log, so it is meant for
+    /// simulations.
     ///
     /// # Panics
     /// If an invariant doesn't hold, which is a bug.

@@ -1,8 +1,9 @@
-//! How a term begins and ends. Members without a sequencer exchange hello messages, and the member with the most complete log asks the
-//! voters to follow it.
+//! How a term begins and ends. Members without a sequencer exchange hello messages, and the member
+//! with the most complete log asks the voters to follow it.
 //!
-//! A member only proposes a term once a majority has said that it is looking for one (Raft's pre-vote), or when the sequencer hands its
-//! role over. So a sick member that loses the sequencer again and again disturbs nobody.
+//! A member only proposes a term once a majority has said that it is looking for one (Raft's
+//! pre-vote), or when the sequencer hands its role over. So a sick member that loses the sequencer
+//! again and again disturbs nobody.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -18,11 +19,14 @@ use crate::founding::Creation;
 use crate::output::{Output, Stop};
 use crate::shared::Shared;
 
-/// How long a proposer waits for the hellos of all members. After that, the hellos of a majority suffice.
+/// How long a proposer waits for the hellos of all members. After that, the hellos of a majority
+/// suffice.
 const GRACE: Duration = Duration::from_millis(100);
-/// Time without progress after which the members begin again, besides the time for four round trips and four syncs.
+/// Time without progress after which the members begin again, besides the time for four round trips
+/// and four syncs.
 const TIMEOUT: Duration = Duration::from_millis(50);
-/// After this many failed elections in a row, which take over a second, the replica no longer reports an ordinary election.
+/// After this many failed elections in a row, which take over a second, the replica no longer
+/// reports an ordinary election.
 const FAILURES_TOLERATED: u32 = 5;
 /// No estimate of a round trip or a sync counts for more than this.
 const STEP_MAX: Duration = Duration::from_secs(2);
@@ -68,7 +72,8 @@ pub(super) struct Elector {
     retry_at: Duration,
     /// The length of the timeout that ends at `retry_at`.
     timeout: Duration,
-    /// The length of the last timeout that has expired since a term was last established; zero if none has.
+    /// The length of the last timeout that has expired since a term was last established; zero if
+    /// none has.
     expired_timeout: Duration,
     /// The number of consecutive elections that have failed.
     failed_attempts: u32,
@@ -99,7 +104,8 @@ impl Elector {
         self.phase = Phase::Following;
     }
 
-    /// Returns true if so many elections in a row have failed that lost datagrams hardly explain it.
+    /// Returns true if so many elections in a row have failed that lost datagrams hardly explain
+    /// it.
     pub(super) fn keeps_failing(&self) -> bool {
         self.failed_attempts >= FAILURES_TOLERATED
     }
@@ -109,7 +115,8 @@ impl Elector {
         (self.failed_attempts, self.expired_timeout) = (0, Duration::ZERO);
     }
 
-    /// Returns true if the search for a term has to begin again, now that the ring has reported its members.
+    /// Returns true if the search for a term has to begin again, now that the ring has reported its
+    /// members.
     pub(super) fn must_rediscover(&self, shared: &Shared) -> bool {
         match &self.phase {
             Phase::Detached => shared.members.contains(&shared.config.me),
@@ -158,7 +165,8 @@ impl Elector {
                 voters: shared.voters.clone(),
             });
         }
-        // The creation waits for the hellos of all members, since any of them may already have a log.
+        // The creation waits for the hellos of all members, since any of them may already have a
+        // log.
         let has_all = self.has_heard_all(shared);
         let election = self
             .election(shared)
@@ -174,8 +182,8 @@ impl Elector {
         })
     }
 
-    /// Returns the nodes that have said, since this member's last hello, that they follow no term. Nodes that can't share a term with this
-    /// member are included.
+    /// Returns the nodes that have said, since this member's last hello, that they follow no term.
+    /// Nodes that can't share a term with this member are included.
     pub(super) fn seeking_members(&self, shared: &Shared) -> BTreeSet<u32> {
         let Phase::Discovering(discovery) = &self.phase else {
             return BTreeSet::new();
@@ -190,7 +198,8 @@ impl Elector {
         matches!(&self.phase, Phase::Discovering(it) if it.heard.is_superset(&shared.members))
     }
 
-    /// Restarts the election's timeout. The timeout grows with the round trip, with the disk's sync time, and with each failed attempt.
+    /// Restarts the election's timeout. The timeout grows with the round trip, with the disk's sync
+    /// time, and with each failed attempt.
     pub(super) fn note_progress(&mut self, shared: &Shared) {
         // A majority has to answer, so the voters beyond it may be as far away as they like.
         let voters = shared.voters.iter();
@@ -203,8 +212,9 @@ impl Elector {
             .copied()
             .unwrap_or_default();
         let measured = TIMEOUT + 4 * (round_trip + shared.saves.sync_time).min(STEP_MAX);
-        // Doubling makes up for delays that aren't measured yet, such as the first sync after a start. Once such a delay is known, the
-        // failures that it has caused are no reason to wait longer still. So the two times aren't multiplied.
+        // Doubling makes up for delays that aren't measured yet, such as the first sync after a
+        // start. Once such a delay is known, the failures that it has caused are no reason to wait
+        // longer still. So the two times aren't multiplied.
         self.timeout = measured.max(2 * self.expired_timeout).min(TIMEOUT_MAX);
         self.retry_at = shared.now + self.timeout;
     }
@@ -226,7 +236,8 @@ impl Elector {
         self.election(shared)?.mandate().err()
     }
 
-    /// Handles a member's hello. Depending on the phase, this counts the member for an election, or ends the term.
+    /// Handles a member's hello. Depending on the phase, this counts the member for an election, or
+    /// ends the term.
     pub(super) fn on_hello(
         &mut self,
         shared: &mut Shared,
@@ -234,7 +245,8 @@ impl Elector {
         mut hello: Hello,
     ) -> Option<Transition> {
         if shared.is_from_clone(from, &hello) {
-            // A clone counts as another cluster, so its history gets a different id in this member's table of hellos.
+            // A clone counts as another cluster, so its history gets a different id in this
+            // member's table of hellos.
             hello.history.id ^= hello.history.forced.nonce | 1;
         }
         let mut is_superseded = false;
@@ -248,7 +260,8 @@ impl Elector {
             if is_superseded && has_voted && !hello.voters.has_vote(shared.config.me, shared.disk) {
                 return Some(Transition::Stop(Stop::ShutOut));
             }
-            // A retired disk is told at once, as no term may begin while it stands in the place of its successor.
+            // A retired disk is told at once, as no term may begin while it stands in the place of
+            // its successor.
             let voters = &shared.committed_voters;
             if voters.has_retired(from, hello.disk, hello.generation) {
                 shared.send(from, &Message::Retired(hello.disk));
@@ -266,7 +279,8 @@ impl Elector {
                     .forced
                     .take_if(|(caller, _)| *caller == from && is_new);
                 if is_new && shared.log.is_empty() {
-                    // The member may have changed its settings for the first start. The time for a proposal begins now.
+                    // The member may have changed its settings for the first start. The time for a
+                    // proposal begins now.
                     self.note_progress(shared);
                 }
                 self.propose_term(shared)
@@ -301,7 +315,8 @@ impl Elector {
         let election = self
             .election(shared)
             .filter(|it| it.proposer == shared.config.me)?;
-        // A first start waits for all members, since any of them may know of an earlier first start.
+        // A first start waits for all members, since any of them may know of an earlier first
+        // start.
         if (self.has_heard_all(shared) || may_hurry && !election.founds())
             && let Ok(mandate) = election.mandate()
         {
@@ -336,7 +351,8 @@ impl Elector {
         self.promise_if_decisive(shared)
     }
 
-    /// Makes the proposer's own promise once nothing else is missing. A proposer that fails can then still follow the present term.
+    /// Makes the proposer's own promise once nothing else is missing. A proposer that fails can
+    /// then still follow the present term.
     fn promise_if_decisive(&self, shared: &Shared) -> Option<Transition> {
         if let Phase::Voting(ballot) = &self.phase
             && shared.log.promised < ballot.proposal.term
@@ -351,7 +367,8 @@ impl Elector {
         None
     }
 
-    /// Promises to follow a proposed term, if the proposer's log is at least as complete as this member's log.
+    /// Promises to follow a proposed term, if the proposer's log is at least as complete as this
+    /// member's log.
     pub(super) fn on_proposal(
         &self,
         shared: &Shared,
@@ -392,8 +409,8 @@ impl Elector {
         ballot.promise = Some(shared.saves.issued + 1);
         if last.index == 0 {
             (shared.log.history, shared.log.promised) = (history, term);
-            // Nothing was committed before a first start, so nothing can be lost. But the proposal may be an old one, so a damaged log
-            // stays damaged.
+            // Nothing was committed before a first start, so nothing can be lost. But the proposal
+            // may be an old one, so a damaged log stays damaged.
             if shared.log.condition != LogCondition::Damaged {
                 shared.log.condition = LogCondition::Sound;
             }
@@ -447,7 +464,8 @@ impl Elector {
         None
     }
 
-    /// Returns true if this member should follow the term to which a sequencer has admitted it, because the admission isn't outdated.
+    /// Returns true if this member should follow the term to which a sequencer has admitted it,
+    /// because the admission isn't outdated.
     pub(super) fn accepts_admission(
         &self,
         shared: &mut Shared,
@@ -459,11 +477,13 @@ impl Elector {
             return false;
         }
         if admission.session != shared.session {
-            // The sequencer has an outdated hello. Its last entry may be older than what this member has acknowledged since.
+            // The sequencer has an outdated hello. Its last entry may be older than what this
+            // member has acknowledged since.
             shared.send_hello(from);
             return false;
         }
-        // A sequencer that was given up mustn't break off the vote on its successor by coming back for a moment.
+        // A sequencer that was given up mustn't break off the vote on its successor by coming back
+        // for a moment.
         shared.quarantined_term != Some(proposal.term)
             && self
                 .ballot()
@@ -484,7 +504,8 @@ impl Elector {
         self.propose_term(shared)
     }
 
-    /// Returns true if this member expects a new term to begin, so that the election's timeout applies.
+    /// Returns true if this member expects a new term to begin, so that the election's timeout
+    /// applies.
     fn expects_new_term(&self, shared: &Shared, is_handing_over: bool) -> bool {
         match &self.phase {
             Phase::Detached | Phase::Stopped => false,
@@ -544,7 +565,8 @@ fn next_term(shared: &mut Shared) -> Term {
     Term { number, nonce }
 }
 
-/// Returns false for the proposal of another history. A member with an empty log joins the history that has the most members.
+/// Returns false for the proposal of another history. A member with an empty log joins the history
+/// that has the most members.
 fn is_for_this_member(shared: &Shared, proposal: &Proposal) -> bool {
     let (id, count) = (proposal.history.id, |id| members_of(&shared.hellos, id));
     let Some(own) = shared.history_id() else {
@@ -554,7 +576,8 @@ fn is_for_this_member(shared: &Shared, proposal: &Proposal) -> bool {
     own == id && (proposal.history.forced >= shared.log.history.forced || shared.log.is_empty())
 }
 
-/// Proposes that this member is the sequencer of the next term, without an exchange of hellos. Its log has all of the present term.
+/// Proposes that this member is the sequencer of the next term, without an exchange of hellos. Its
+/// log has all of the present term.
 pub(super) fn propose_next_term(shared: &mut Shared) -> Transition {
     if shared.log.is_empty() || shared.log.last() != shared.tail.end() {
         return Transition::Discover;

@@ -1,4 +1,5 @@
-//! The changes that concern several parts of a replica. A part returns such a change, and the replica carries it out.
+//! The changes that concern several parts of a replica. A part returns such a change, and the
+//! replica carries it out.
 
 use alloc::boxed::Box;
 
@@ -9,12 +10,13 @@ use crate::output::Stop;
 /// A change of the term, or of the whole log.
 #[derive(Debug)]
 pub(super) enum Transition {
-    /// Leave the present term, if any, and look for the next. If the other members still follow a sequencer, that sequencer admits this
-    /// member again.
+    /// Leave the present term, if any, and look for the next. If the other members still follow a
+    /// sequencer, that sequencer admits this member again.
     Discover,
     /// Like `Discover`, but without waiting for the hellos of all members.
     Retry,
-    /// Like `Retry`, because the sequencer is silent, or a majority finds the sequencer of this term slow.
+    /// Like `Retry`, because the sequencer is silent, or a majority finds the sequencer of this
+    /// term slow.
     GiveUpSequencer(Option<Term>),
     /// Propose the next term, without an exchange of hellos.
     ProposeNextTerm,

@@ -1,7 +1,8 @@
-//! Changes of the voters. They happen one at a time, so that each majority before a change shares a voter with each majority after it.
+//! Changes of the voters. They happen one at a time, so that each majority before a change shares a
+//! voter with each majority after it.
 //!
-//! If a member's node is a voter but the member's disk doesn't have the vote, the member proposes the two changes that give its disk the
-//! vote. It does so by itself, once it has caught up.
+//! If a member's node is a voter but the member's disk doesn't have the vote, the member proposes
+//! the two changes that give its disk the vote. It does so by itself, once it has caught up.
 
 use ringwright_map::VecMap;
 
@@ -69,7 +70,8 @@ impl VoterChanges {
         None
     }
 
-    /// Returns the next change that this member wants, and that a majority of the new voters is ready to store.
+    /// Returns the next change that this member wants, and that a majority of the new voters is
+    /// ready to store.
     fn next_voters(
         &self,
         shared: &Shared,

@@ -8,7 +8,8 @@ use crate::format::stored::{Change, Record, Snapshot, SnapshotFile, Term, Voters
 use crate::log::to_usize;
 use crate::output::Output;
 
-/// If the program's state can't keep up, the log may hold this many times `buffer_bytes` of unapplied entries.
+/// If the program's state can't keep up, the log may hold this many times `buffer_bytes` of
+/// unapplied entries.
 const UNAPPLIED_BUFFERS: usize = 8;
 
 /// The records that are being stored.
@@ -35,7 +36,8 @@ pub(crate) struct Save {
     pub(crate) at: Duration,
     /// The size of its entry.
     pub(crate) bytes: usize,
-    /// The term and the index up to which this member may acknowledge the log once the record is stored.
+    /// The term and the index up to which this member may acknowledge the log once the record is
+    /// stored.
     pub(crate) stores: Option<(Term, u64)>,
     /// The old snapshot file, which has to be kept until the record is stored.
     pub(crate) replaces: Option<SnapshotFile>,
@@ -67,7 +69,8 @@ impl Shared {
             && !self.waits_for_state()
     }
 
-    /// Returns true if the program is so slow that the entries that wait for it have used up their share of the memory.
+    /// Returns true if the program is so slow that the entries that wait for it have used up their
+    /// share of the memory.
     pub(crate) fn waits_for_state(&self) -> bool {
         self.unapplied_bytes() > self.config.buffer_bytes * UNAPPLIED_BUFFERS
             && self.progress.applied < self.progress.apply_limit

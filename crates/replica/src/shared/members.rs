@@ -28,7 +28,8 @@ impl Shared {
         }
     }
 
-    /// Begins a new stream to a node, with a hello. What the node lacks of the last stream is lost, so its admission ends.
+    /// Begins a new stream to a node, with a hello. What the node lacks of the last stream is lost,
+    /// so its admission ends.
     pub(crate) fn open_stream(&mut self, to: u32) {
         self.dismiss(to);
         self.links.open(to);
@@ -82,7 +83,8 @@ impl Shared {
         }
     }
 
-    /// Ends a follower's admission, because messages from or to it may be lost. It gets a new admission for its next hello.
+    /// Ends a follower's admission, because messages from or to it may be lost. It gets a new
+    /// admission for its next hello.
     pub(crate) fn dismiss(&mut self, node: u32) {
         if let Some(following) = self.following.as_mut().filter(|it| it.is_sequencer) {
             following.stored.remove(&node);
@@ -96,8 +98,9 @@ impl Shared {
         }
     }
 
-    /// Returns the members, without those whose logs are from another first start, and those whose disks are retired. During a term,
-    /// the list comes from the sequencer, and includes nodes that the ring has lost but that still answer the sequencer.
+    /// Returns the members, without those whose logs are from another first start, and those whose
+    /// disks are retired. During a term, the list comes from the sequencer, and includes nodes that
+    /// the ring has lost but that still answer the sequencer.
     pub(crate) fn related_members(&self) -> BTreeSet<u32> {
         let following = self.following.as_ref();
         following.map_or_else(|| self.related_ring_members(), |it| it.members.clone())
@@ -113,8 +116,9 @@ impl Shared {
         !self.is_unrelated_member(node) && !self.is_retired_member(node)
     }
 
-    /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops. But if this member is a clone of it,
-    /// the original stays in the process group and takes part in nothing.
+    /// Returns true if a member's last hello has shown a retired disk. Such a member usually stops.
+    /// But if this member is a clone of it, the original stays in the process group and takes part
+    /// in nothing.
     pub(crate) fn is_retired_member(&self, node: u32) -> bool {
         let (hello, voters) = (self.hellos.get(&node), &self.committed_voters);
         hello.is_some_and(|it| voters.has_retired(node, it.disk, it.generation))
@@ -125,7 +129,8 @@ impl Shared {
         ids.is_some_and(|(other, own)| other != own)
     }
 
-    /// Returns true if the hello's sender may belong to a clone of the whole cluster, of which this member is an original.
+    /// Returns true if the hello's sender may belong to a clone of the whole cluster, of which this
+    /// member is an original.
     ///
     /// When an operator recovers copies of all disks, the copies retire the originals in a forced
     /// term. Nothing shows whether the cluster was moved or cloned. So a disk that this log doesn't
@@ -138,7 +143,8 @@ impl Shared {
                 .get(node)
                 .is_some_and(|it| it.disk != Some(disk))
         };
-        // This member may have become a voter after the copies were made. A minority that an operator has forced to go on is no clone.
+        // This member may have become a voter after the copies were made. A minority that an
+        // operator has forced to go on is no clone.
         let replaces_originals =
             is_replaced(self.config.me, self.disk) || self.voters.is_majority(is_replaced);
         hello.id().is_some_and(|id| Some(id) == self.history_id())
@@ -149,7 +155,8 @@ impl Shared {
             && replaces_originals
     }
 
-    /// Returns true if a member's last hello has shown a log from another first start, or from a clone.
+    /// Returns true if a member's last hello has shown a log from another first start, or from a
+    /// clone.
     pub(crate) fn is_unrelated_member(&self, node: u32) -> bool {
         self.hellos
             .get(&node)

@@ -1,4 +1,5 @@
-//! What all parts of a [`Replica`](crate::Replica) work on: its log, its links, the members, and how far the term and the state have got.
+//! What all parts of a [`Replica`](crate::Replica) work on: its log, its links, the members, and
+//! how far the term and the state have got.
 
 mod log;
 mod members;
@@ -71,8 +72,8 @@ pub(crate) struct Shared {
     pub(crate) disk: DiskId,
     /// The log, including the changes that are still being stored.
     pub(crate) log: Log,
-    /// The term's latest entries that aren't in the log yet. They only wait here if the log lacks earlier entries, or if the disk is too
-    /// far behind.
+    /// The term's latest entries that aren't in the log yet. They only wait here if the log lacks
+    /// earlier entries, or if the disk is too far behind.
     pub(crate) tail: Tail,
     /// The records that the caller is storing.
     pub(crate) saves: Saves,
@@ -98,7 +99,8 @@ pub(crate) struct Shared {
     pub(crate) progress: Progress,
     /// The term that this member follows, if any.
     pub(crate) following: Option<Following>,
-    /// The term whose sequencer a majority has just found slow, while this member looks for the next term.
+    /// The term whose sequencer a majority has just found slow, while this member looks for the
+    /// next term.
     pub(crate) quarantined_term: Option<Term>,
 }
 
@@ -131,8 +133,9 @@ impl Shared {
         if shared.log.disk.is_none() {
             shared.disk = shared.random();
         }
-        // Nothing is acknowledged before this record is stored. So nothing counts under an identity that a crash could lose, and neither
-        // do entries that an earlier process has written but not synced.
+        // Nothing is acknowledged before this record is stored. So nothing counts under an identity
+        // that a crash could lose, and neither do entries that an earlier process has written but
+        // not synced.
         shared.save(Change::Disk(shared.disk));
         shared.links = Links::new(shared.random());
         shared

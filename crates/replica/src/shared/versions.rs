@@ -1,11 +1,13 @@
 //! A new version of the program's state comes into force at one entry, on all members.
 //!
-//! Until then, a member with the new release is *ahead*: it has migrated its snapshot in memory, but keeps that snapshot and the log on
-//! disk, so that the earlier release can still start. It can't write the earlier format, so it takes later snapshots from other members.
+//! Until then, a member with the new release is *ahead*: it has migrated its snapshot in memory,
+//! but keeps that snapshot and the log on disk, so that the earlier release can still start. It
+//! can't write the earlier format, so it takes later snapshots from other members.
 //!
-//! A migration's result may depend on the index at which it ran. So all members that are ahead take the latest snapshot among them, and the
-//! sequencer only appends the entry once all members have migrated the same snapshot. A state with a store of its own has no such snapshot,
-//! and is only told the version in force.
+//! A migration's result may depend on the index at which it ran. So all members that are ahead take
+//! the latest snapshot among them, and the sequencer only appends the entry once all members have
+//! migrated the same snapshot. A state with a store of its own has no such snapshot, and is only
+//! told the version in force.
 //!
 //! The entry is the idea of `RabbitMQ`'s Ra, which calls it the effective machine version.
 
@@ -26,8 +28,8 @@ impl Shared {
         unapplied.any(|it| matches!(it.kind, EntryKind::Version { .. }))
     }
 
-    /// Returns true if this member must not replace its snapshot by a snapshot of its own state. Even a member that was rolled back has to
-    /// keep the snapshot that an entry names.
+    /// Returns true if this member must not replace its snapshot by a snapshot of its own state.
+    /// Even a member that was rolled back has to keep the snapshot that an entry names.
     pub(crate) fn must_keep_snapshot(&self) -> bool {
         !self.config.has_own_store && (self.is_ahead() || self.has_pending_upgrade())
     }
@@ -40,7 +42,8 @@ impl Shared {
                 .is_none_or(|it| it.version <= snapshot.sessions.version)
     }
 
-    /// Returns the version and the snapshot's index in the state's next entry, if that entry is a committed upgrade.
+    /// Returns the version and the snapshot's index in the state's next entry, if that entry is a
+    /// committed upgrade.
     pub(crate) fn next_upgrade(&self) -> Option<(u32, u64)> {
         let next = self
             .log
@@ -52,7 +55,8 @@ impl Shared {
         }
     }
 
-    /// Returns true if the state can't take its next entry, because the program lacks that version or has migrated another snapshot.
+    /// Returns true if the state can't take its next entry, because the program lacks that version
+    /// or has migrated another snapshot.
     pub(crate) fn waits_at_upgrade(&self) -> bool {
         self.next_upgrade().is_some_and(|(version, base)| {
             version > self.config.version
@@ -60,13 +64,15 @@ impl Shared {
         })
     }
 
-    /// Returns the index of a later snapshot that this member should take while it is ahead, and a member that has the snapshot.
+    /// Returns the index of a later snapshot that this member should take while it is ahead, and a
+    /// member that has the snapshot.
     pub(crate) fn snapshot_to_adopt(&self) -> Option<(u64, u32)> {
         let lacks_entries = self.log.last().index < self.tail.before().index;
         if !self.is_ahead() || self.config.has_own_store || !self.serves() || lacks_entries {
             return None;
         }
-        // A member with the earlier release keeps making snapshots, which are only worth their transfer once the log is long.
+        // A member with the earlier release keeps making snapshots, which are only worth their
+        // transfer once the log is long.
         let is_long = self.progress.applied_bytes > 2 * self.log_bytes();
         let useful = self.log.snapshot_index() + 1..=self.progress.applied;
         let others = self
@@ -97,8 +103,8 @@ impl Shared {
         }
     }
 
-    /// Returns the index up to which all voters and followers have stored the log, if all of them have this sequencer's version and
-    /// snapshot, and the new release has applied the log here.
+    /// Returns the index up to which all voters and followers have stored the log, if all of them
+    /// have this sequencer's version and snapshot, and the new release has applied the log here.
     pub(crate) fn stored_by_all_upgraded(&self) -> Option<u64> {
         let following = self.following.as_ref().filter(|it| it.is_sequencer)?;
         let mut nodes = self.voters.nodes();

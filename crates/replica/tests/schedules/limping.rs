@@ -1,5 +1,5 @@
-//! The last part of a schedule: a minority of the hosts is slow or unreliable ("limps"), but not badly enough to leave the ring. The calls
-//! of the healthy hosts must still be answered in time.
+//! The last part of a schedule: a minority of the hosts is slow or unreliable ("limps"), but not
+//! badly enough to leave the ring. The calls of the healthy hosts must still be answered in time.
 
 use std::collections::VecDeque;
 
@@ -9,8 +9,8 @@ use crate::world::World;
 const LENGTH: u32 = 1300;
 /// The time between two calls of a host, in ms.
 const PERIOD: u32 = 25;
-/// How long a call may take, in ms, in addition to waiting for a limping host's read lease to expire. A host needs several ms for its
-/// steps.
+/// How long a call may take, in ms, in addition to waiting for a limping host's read lease to
+/// expire. A host needs several ms for its steps.
 const CALL_TIME: u32 = 50;
 /// The time within which a limping sequencer has to be replaced, in ms.
 const REACTION: u32 = 500;
@@ -37,7 +37,8 @@ const LIMPS: [Limp; 7] = [
 ];
 
 impl World {
-    /// Applies the fault to host `at`, `time` ms after the fault began. Returns false if the host is healthy at this moment.
+    /// Applies the fault to host `at`, `time` ms after the fault began. Returns false if the host
+    /// is healthy at this moment.
     fn afflict(&mut self, at: usize, limp: Limp, time: u32) -> bool {
         let host = &mut self.hosts[at];
         match limp {
@@ -58,7 +59,8 @@ impl World {
         let mut draw = || (self.random(count), LIMPS[self.random(LIMPS.len())]);
         let mut sick: Vec<_> = (0..(count - 1) / 2).map(|_| draw()).collect();
         sick.dedup_by_key(|it| it.0);
-        // New processes have forgotten earlier sequencers. Tiny buffers would make healthy hosts slow.
+        // New processes have forgotten earlier sequencers. Tiny buffers would make healthy hosts
+        // slow.
         (self.has_tiny_buffers, self.reliability) = (false, usize::MAX);
         (0..count).for_each(|at| self.crash(at));
         self.connect(0..count);

@@ -1,5 +1,6 @@
-//! A search over large states, narrow links and overload, in which links, disks and the program take time. Its checkers bound the time in
-//! which an empty member catches up, that member's effect on the writers, and what overload may cost.
+//! A search over large states, narrow links and overload, in which links, disks and the program
+//! take time. Its checkers bound the time in which an empty member catches up, that member's effect
+//! on the writers, and what overload may cost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +21,8 @@ struct Case {
     state: u32,
     /// True if the state has a store of its own.
     has_store: bool,
-    /// The size of the log and of each buffer. Small buffers make a small state behave like a large state.
+    /// The size of the log and of each buffer. Small buffers make a small state behave like a large
+    /// state.
     buffer: usize,
     /// The rate of the joiner's link.
     link: u32,
@@ -274,14 +276,16 @@ impl Site {
     }
 }
 
-/// Wipes the joiner, and checks how it catches up. Returns the most bytes that an archive's file has had.
+/// Wipes the joiner, and checks how it catches up. Returns the most bytes that an archive's file
+/// has had.
 fn catch_up(case: Case) -> u64 {
     let mut site = Site::new(case, 1);
     site.pass(4 * SECOND);
     site.hosts[JOINER as usize] = site.boot(JOINER);
     // Pings, rosters and digests take about 3 kB a second.
     let (began, spare) = (site.now, case.link - 3000 - case.commands * case.command);
-    // Besides the snapshot, the joiner lacks a log, a buffer that it has to drop, and the writes during the outage.
+    // Besides the snapshot, the joiner lacks a log, a buffer that it has to drop, and the writes
+    // during the outage.
     let bytes = case.state + 2 * u32::try_from(case.buffer).unwrap();
     let limit = 2 * (SECOND * bytes / spare + case.outage * case.link / spare)
         + 40 * (case.round_trip + case.jitter)
@@ -300,7 +304,8 @@ fn catch_up(case: Case) -> u64 {
         );
         if site.fetched > u64::from(case.state / 2) && site.down_until.is_zero() {
             site.down_until = site.now + case.outage;
-            // If the donor is silent for longer than the transfer has taken so far, the joiner may begin again with another donor.
+            // If the donor is silent for longer than the transfer has taken so far, the joiner may
+            // begin again with another donor.
             if site.now < began + case.outage {
                 expendable = case.state;
             }
@@ -327,7 +332,8 @@ fn catch_up(case: Case) -> u64 {
     site.most.0
 }
 
-/// Returns a function that draws from a list, for each seed. `RINGWRIGHT_SCHEDULES` scales the number of seeds.
+/// Returns a function that draws from a list, for each seed. `RINGWRIGHT_SCHEDULES` scales the
+/// number of seeds.
 fn seeds() -> impl Iterator<Item = impl Fn(&[u32]) -> u32> {
     let count = std::env::var("RINGWRIGHT_SCHEDULES")
         .map_or(crate::SCHEDULES, |it| it.parse().unwrap())

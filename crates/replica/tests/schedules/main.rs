@@ -1,4 +1,5 @@
-//! Runs replicas on a model of the network and checks them for linearizability, in random schedules and in scripted actions of operators.
+//! Runs replicas on a model of the network and checks them for linearizability, in random schedules
+//! and in scripted actions of operators.
 
 mod limping;
 mod load;
@@ -12,12 +13,14 @@ use std::sync::atomic::Ordering::Relaxed;
 use ringwright_replica::{LogCondition, Output, Peers};
 use world::{Disk, POISON, World};
 
-/// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED` sets the first.
+/// Number of schedules in `cargo test`. `RINGWRIGHT_SCHEDULES` overrides it, and `RINGWRIGHT_SEED`
+/// sets the first.
 const SCHEDULES: u64 = 1500;
 
 struct Schedule {
     world: World,
-    /// Whether voters are added and removed. Otherwise a minority of the disks is damaged, again and again.
+    /// Whether voters are added and removed. Otherwise a minority of the disks is damaged, again
+    /// and again.
     changes: bool,
     /// A backup of each disk.
     backups: Vec<Disk>,
@@ -28,8 +31,8 @@ impl Schedule {
         (self.world.hosts.len() - 1) / 2
     }
 
-    /// Partitions the running hosts into rings. One of them may be paused meanwhile: it stays in its old ring, cut off from all others,
-    /// which form theirs without it.
+    /// Partitions the running hosts into rings. One of them may be paused meanwhile: it stays in
+    /// its old ring, cut off from all others, which form theirs without it.
     fn partition(&mut self, parts: usize, paused: usize) {
         let world = &mut self.world;
         let mut rings = vec![BTreeSet::new(); parts];
@@ -127,7 +130,8 @@ impl Schedule {
         world.handle_outputs(at);
     }
 
-    /// Checks that the majority with undamaged disks still serves while each other host is paused, has a full disk, or runs normally.
+    /// Checks that the majority with undamaged disks still serves while each other host is paused,
+    /// has a full disk, or runs normally.
     fn check_majority(&mut self) {
         let (minority, world) = (self.minority(), &mut self.world);
         for at in 0..world.hosts.len() {
@@ -242,8 +246,9 @@ fn every_schedule_is_linearizable() {
     assert!(answered > count * 20 && from_leases > count && loads > count * 3);
 }
 
-/// Lets a host read, and then pauses it together with its clock while the other hosts commit a command. Returns true if the host answers its
-/// next read although it is cut off, and so misses that command.
+/// Lets a host read, and then pauses it together with its clock while the other hosts commit a
+/// command. Returns true if the host answers its next read although it is cut off, and so misses
+/// that command.
 fn reads_stale_after_its_clock_stood_still(at: usize, read_leases: u64) -> bool {
     let mut world = World::new(4, 3);
     world.read_leases = read_leases;

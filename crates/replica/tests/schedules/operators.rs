@@ -1,4 +1,5 @@
-//! Tests of operators' actions, such as replacing a disk or forcing new voters, and of damage that can't be seen in a log file.
+//! Tests of operators' actions, such as replacing a disk or forcing new voters, and of damage that
+//! can't be seen in a log file.
 
 use ringwright_replica::{LogCondition, Stop, UnavailabilityReason};
 
@@ -35,7 +36,8 @@ fn a_disk_of_another_cluster_is_ignored() {
     }
 }
 
-/// Copies of all disks have run as a separate cluster. Then a disk of one cluster turns up in the other cluster.
+/// Copies of all disks have run as a separate cluster. Then a disk of one cluster turns up in the
+/// other cluster.
 #[test]
 fn a_cluster_and_its_clone_ignore_each_other() {
     for seed in 0..60 {
@@ -129,7 +131,8 @@ fn one_log_of_three_is_no_proof_until_an_operator_says_so() {
         assert!(
             (0..3).all(|at| unavailability(&world, at) == Some(UnavailabilityReason::TooDamaged))
         );
-        // The request is for one election, which lost datagrams can make fail. A second request does nothing if the first has worked.
+        // The request is for one election, which lost datagrams can make fail. A second request
+        // does nothing if the first has worked.
         for _ in 0..2 {
             world.force(2, [0, 1, 2].into());
             world.run(|_| false);
@@ -160,7 +163,8 @@ fn copies_and_the_survivor_of_a_pair_wait_for_an_operator() {
     }
 }
 
-/// The virtual machine of host 1 is reverted, which nothing on its disk shows. It then commits with host 2, which has missed a command.
+/// The virtual machine of host 1 is reverted, which nothing on its disk shows. It then commits with
+/// host 2, which has missed a command.
 #[test]
 fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
     for seed in 0..200 {
@@ -186,7 +190,8 @@ fn a_replica_with_commands_that_the_others_have_lost_takes_their_state() {
     }
 }
 
-/// A voter that forgets its promise in a crash could still acknowledge the entries of the earlier term.
+/// A voter that forgets its promise in a crash could still acknowledge the entries of the earlier
+/// term.
 #[test]
 fn no_term_begins_before_a_majority_has_stored_its_promise() {
     for seed in 0..30 {
@@ -228,8 +233,9 @@ fn step_in_turn(world: &mut World, hosts: &[usize], steps: u64) {
     }
 }
 
-/// Returns three hosts, of which host 2 is being removed. The host `survivor` has stored that change, and has crashed before it learnt of
-/// the commit. Host 0 is the sequencer, and only the `active` hosts have run since the change was requested.
+/// Returns three hosts, of which host 2 is being removed. The host `survivor` has stored that
+/// change, and has crashed before it learnt of the commit. Host 0 is the sequencer, and only the
+/// `active` hosts have run since the change was requested.
 fn crashed_while_shrinking(seed: u64, survivor: usize, active: &[usize]) -> Option<World> {
     let mut world = running(seed);
     let now = world.clock(0);
@@ -248,8 +254,9 @@ fn crashed_while_shrinking(seed: u64, survivor: usize, active: &[usize]) -> Opti
     Some(world)
 }
 
-/// Only host 0 has the removal in its log. So the replaced disk of host 1 and the removed voter are still a majority of three voters, and
-/// must find every command that host 0 commits with the new disk.
+/// Only host 0 has the removal in its log. So the replaced disk of host 1 and the removed voter are
+/// still a majority of three voters, and must find every command that host 0 commits with the new
+/// disk.
 #[test]
 fn a_disk_that_was_replaced_during_a_removal_misses_no_command() {
     for seed in 0..200 {
@@ -272,8 +279,9 @@ fn a_disk_that_was_replaced_during_a_removal_misses_no_command() {
     }
 }
 
-/// After a restart, elections fail until the first sync shows how slow the disk is. The next timeout then allows for that disk, but must
-/// not also be doubled for each of those failures. Otherwise a voter that restarts during the vote is awaited for a minute.
+/// After a restart, elections fail until the first sync shows how slow the disk is. The next
+/// timeout then allows for that disk, but must not also be doubled for each of those failures.
+/// Otherwise a voter that restarts during the vote is awaited for a minute.
 #[test]
 fn failed_elections_do_not_multiply_the_time_of_a_slow_sync() {
     for seed in 0..30 {

@@ -1,8 +1,9 @@
-//! Hosts with replicas on a network that loses, repeats and reorders datagrams. Each host's clock runs up to 4 % too fast or too slow.
+//! Hosts with replicas on a network that loses, repeats and reorders datagrams. Each host's clock
+//! runs up to 4 % too fast or too slow.
 //!
-//! The state is a list. Each command appends a number and returns its position. The positions order all commands, so a history is
-//! linearizable (Herlihy and Wing, "Linearizability", 1990) if no command gets a position before one that was answered earlier, and no
-//! read misses one.
+//! The state is a list. Each command appends a number and returns its position. The positions order
+//! all commands, so a history is linearizable (Herlihy and Wing, "Linearizability", 1990) if no
+//! command gets a position before one that was answered earlier, and no read misses one.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -62,7 +63,8 @@ impl Disk {
         log
     }
 
-    /// Records in the log that it may be incomplete, as the driver does when it finds signs of damage.
+    /// Records in the log that it may be incomplete, as the driver does when it finds signs of
+    /// damage.
     pub(crate) fn doubt(&mut self, trust: LogCondition) {
         let mut log = self.log();
         log.set_found_condition(trust);
@@ -86,11 +88,13 @@ pub(crate) struct ReplicaHost {
     list: List,
     /// The outputs that the state machine has yet to process, in order.
     work: VecDeque<Output>,
-    /// True from a command's panic, which has left the state half changed, until a snapshot replaces the state.
+    /// True from a command's panic, which has left the state half changed, until a snapshot
+    /// replaces the state.
     has_panicked: bool,
     pub(crate) disk: Disk,
     unsaved: VecDeque<(u64, Record)>,
-    /// Snapshot jobs in progress, which may finish in any order. A compaction job carries the list as it was when the job began.
+    /// Snapshot jobs in progress, which may finish in any order. A compaction job carries the list
+    /// as it was when the job began.
     jobs: Vec<(Output, Option<List>)>,
     download: Vec<u8>,
     /// The datagrams on their way here, with their senders. Some outlast partitions and processes.
@@ -112,7 +116,8 @@ pub(crate) struct ReplicaHost {
     pub(crate) is_full: bool,
     /// Additional loss of datagrams from and to this host, in fifths.
     pub(crate) lost_fifths: usize,
-    /// True if the next snapshot that the running replica loads turns out to be damaged. The log is then lost, but keeps its identity.
+    /// True if the next snapshot that the running replica loads turns out to be damaged. The log is
+    /// then lost, but keeps its identity.
     pub(crate) has_rotten_snapshot: bool,
     /// Why the host's replica has stopped, if it has.
     pub(crate) stop: Option<Stop>,
@@ -140,7 +145,8 @@ pub(crate) struct World {
     pub(crate) hosts: Vec<ReplicaHost>,
     /// The number of partitions so far.
     partitions: usize,
-    /// One in `reliability` datagrams is lost, another one is duplicated, and a third one is reordered.
+    /// One in `reliability` datagrams is lost, another one is duplicated, and a third one is
+    /// reordered.
     pub(crate) reliability: usize,
     /// True if replicas start with so little room for entries that they often have to fetch some.
     pub(crate) has_tiny_buffers: bool,
@@ -176,7 +182,8 @@ impl World {
             random: seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1,
             lease: Duration::from_millis(50 << (seed % 5)),
             hosts: (0..count).map(|_| ReplicaHost::default()).collect(),
-            // Leases have more rules that can break, so most schedules have them on all hosts. The other schedules have any mixture.
+            // Leases have more rules that can break, so most schedules have them on all hosts. The
+            // other schedules have any mixture.
             read_leases: if seed % 11 < 8 { u64::MAX } else { seed / 11 },
             has_tiny_buffers: true,
             reliability: 8 << (seed % 7),
@@ -306,7 +313,8 @@ impl World {
         }
     }
 
-    /// Issues a read at a host. A paused host reads before it learns of anything that happened during its pause.
+    /// Issues a read at a host. A paused host reads before it learns of anything that happened
+    /// during its pause.
     pub(crate) fn read(&mut self, at: usize) {
         self.requests += 1;
         let (now, host) = (self.clock(at), &mut self.hosts[at]);
@@ -391,7 +399,8 @@ impl World {
                     .unwrap()
                     .skip(host.millisecond * self.now, command.index);
             }
-            // If the cluster's first start failed, a late hello from a dead process may carry the id of that failed start.
+            // If the cluster's first start failed, a late hello from a dead process may carry the
+            // id of that failed start.
             Output::Unrelated(_) if self.has_disturbed_start => {}
             Output::Differs { .. } | Output::NoDonor(_) | Output::Unrelated(_) => {
                 assert!(self.is_lossy, "{output:?}");
@@ -527,7 +536,8 @@ impl World {
         }
     }
 
-    /// Gives each host up to ten steps, and moves the clock on. Returns false if the hosts have run out of work.
+    /// Gives each host up to ten steps, and moves the clock on. Returns false if the hosts have run
+    /// out of work.
     pub(crate) fn work_for_a_millisecond(&mut self) -> bool {
         let is_busy = (0..10).all(|_| {
             let busy: Vec<usize> = (0..self.hosts.len())

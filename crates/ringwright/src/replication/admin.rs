@@ -1,4 +1,5 @@
-//! The admin socket, through which the command `ringwright admin` inspects and changes a program's cluster.
+//! The admin socket, through which the command `ringwright admin` inspects and changes a program's
+//! cluster.
 //!
 //! Its tasks run on the node's thread, so it answers even while the program's own runtime hangs.
 
@@ -38,7 +39,8 @@ const PAUSE: Duration = Duration::from_millis(25);
 /// How often a locked socket is tried. An earlier node that is just ending may still have it.
 const LOCK_ATTEMPTS: u32 = 20;
 
-/// Starts a node with an admin socket at this path, if any. The socket is bound first, so that a wrong path starts no node.
+/// Starts a node with an admin socket at this path, if any. The socket is bound first, so that a
+/// wrong path starts no node.
 pub(crate) async fn with_socket(
     path: Option<PathBuf>,
     launch: impl Future<Output = Result<ReplicatedNode, BuildError>>,
@@ -76,7 +78,8 @@ impl AdminSocket {
             let path = path.to_owned();
             let bind = move || {
                 let directory = path.parent().filter(|it| *it != "").unwrap_or(".".as_ref());
-                // A volume's directory may be writable by a group. The socket's mode and the check of each client still keep that group out.
+                // A volume's directory may be writable by a group. The socket's mode and the check
+                // of each client still keep that group out.
                 if !files::exists(directory) {
                     private_files::open_directory(directory)?;
                 }

@@ -1,7 +1,8 @@
 //! The part of the event loop that serves replicas, leaders and shards.
 //!
-//! It passes the program's requests to the sans-IO `Coordinator`. It hands the coordinator's outputs to each replica's `HostedReplica` half, which
-//! does the I/O, and to the `Publisher`, which shows leaderships and members to the program.
+//! It passes the program's requests to the sans-IO `Coordinator`. It hands the coordinator's
+//! outputs to each replica's `HostedReplica` half, which does the I/O, and to the `Publisher`,
+//! which shows leaderships and members to the program.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow::{self, Break};
@@ -34,14 +35,15 @@ pub(crate) enum Request {
     /// Starts the cluster. It carries the replica that holds the registry, and the input for the
     /// core.
     Start(Box<HostedReplica>, Box<Start>),
-    /// Opens one of the program's replicas. It carries the replica's id, its I/O half, the input for the core, and the channel for the
-    /// answer.
+    /// Opens one of the program's replicas. It carries the replica's id, its I/O half, the input
+    /// for the core, and the channel for the answer.
     Open(ReplicaId, Box<HostedReplica>, Input, OpenReply),
     /// A message for a replica.
     Replica(ReplicaId, Message),
     /// An input about leaderships, shards or the cluster's members.
     Cluster(ClusterInput),
-    /// A barrier: the sender is dropped once the program can see the effects of all earlier requests.
+    /// A barrier: the sender is dropped once the program can see the effects of all earlier
+    /// requests.
     Flush(oneshot::Sender<()>),
 }
 
@@ -100,7 +102,8 @@ impl Coordination {
         }
     }
 
-    /// Turns requests into inputs. It stops after a request that opens a replica, as later requests may need that replica.
+    /// Turns requests into inputs. It stops after a request that opens a replica, as later requests
+    /// may need that replica.
     fn handle_requests(&mut self, core: Option<&Coordinator>) {
         while let Some(request) = self.taken.pop_front() {
             match request {
@@ -155,7 +158,8 @@ impl Coordination {
                 Ended::ShutOut => Some(ringwright_runtime::Ended::ShutOut),
                 _ => None,
             };
-            // An exclusion from the cluster concerns the whole disk. Excluded nodes may still be a majority of some replica's voters.
+            // An exclusion from the cluster concerns the whole disk. Excluded nodes may still be a
+            // majority of some replica's voters.
             if id == ReplicaId::REGISTRY && exclusion.is_some() {
                 self.exclusion = exclusion;
                 for other in self.replicas.values() {
@@ -224,7 +228,8 @@ impl CoordinationRunner for Coordination {
                     hosted.on_commands_issued(replica.last_command());
                 }
             }
-            // The core only refuses other inputs after the node has left, when nothing matters any more.
+            // The core only refuses other inputs after the node has left, when nothing matters any
+            // more.
             InputKind::Replica(_) | InputKind::Other => {}
         }
     }

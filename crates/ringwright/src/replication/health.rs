@@ -1,4 +1,5 @@
-//! What an operator needs of a running node: whether it can serve, its metrics, and a way to drain it.
+//! What an operator needs of a running node: whether it can serve, its metrics, and a way to drain
+//! it.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -10,7 +11,8 @@ use crate::replication::ReplicatedNode;
 use crate::replication::replica::{NotReady, Remote, UnavailabilityReason, metrics};
 use crate::{Ended, ReadinessError};
 
-/// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by default.
+/// How long a check of readiness waits for a majority. Kubernetes gives a probe one second by
+/// default.
 const MAJORITY_TIME: Duration = Duration::from_millis(800);
 
 impl ReplicatedNode {
@@ -19,8 +21,9 @@ impl ReplicatedNode {
     /// resource may have failed here, as for [`Node::readiness`](crate::Node::readiness). Use
     /// this for a load balancer's check, or for a readiness probe. Cancel safe.
     ///
-    /// The check costs one round trip, and writes nothing. So a full disk only shows once a command has waited for it, for half of the
-    /// replica's timeout (2 to 30 s). A node that refuses commands for overload is still ready.
+    /// The check costs one round trip, and writes nothing. So a full disk only shows once a command
+    /// has waited for it, for half of the replica's timeout (2 to 30 s). A node that refuses
+    /// commands for overload is still ready.
     ///
     /// # Errors
     ///
@@ -66,8 +69,9 @@ impl ReplicatedNode {
         self.check_resources()
     }
 
-    /// Returns the metrics of this node and all its replicas, in the text format of Prometheus. `docs/embedding/operating.md` lists them, and
-    /// has alert rules. This takes as long as [`ReplicatedNode::readiness`]. Cancel safe.
+    /// Returns the metrics of this node and all its replicas, in the text format of Prometheus.
+    /// `docs/embedding/operating.md` lists them, and has alert rules. This takes as long as
+    /// [`ReplicatedNode::readiness`]. Cancel safe.
     pub async fn metrics(&self) -> String {
         let (is_ready, view, mut readings) = (
             self.readiness().await.is_ok(),
@@ -93,8 +97,8 @@ impl ReplicatedNode {
     /// and answers calls, and keeps its resources. A restart or [`ReplicatedNode::undrain`] ends
     /// this state.
     ///
-    /// Returns once the cluster has recorded that this node owns nothing, which needs a majority. If the future is dropped, the node may
-    /// still be drained.
+    /// Returns once the cluster has recorded that this node owns nothing, which needs a majority.
+    /// If the future is dropped, the node may still be drained.
     ///
     /// # Errors
     ///

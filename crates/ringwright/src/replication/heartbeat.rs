@@ -1,7 +1,8 @@
 //! Tells the node that the program which embeds it is still running.
 //!
-//! The node has a thread of its own, so it would keep renewing the leases of a program that hangs. A task on the program's runtime
-//! therefore sends it heartbeats. They stop if that runtime is blocked, or if a call into a replica's state doesn't return.
+//! The node has a thread of its own, so it would keep renewing the leases of a program that hangs.
+//! A task on the program's runtime therefore sends it heartbeats. They stop if that runtime is
+//! blocked, or if a call into a replica's state doesn't return.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -20,7 +21,8 @@ pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(10);
 /// The shortest hang timeout. A busy but healthy runtime may take this long to run a task.
 pub(crate) const HANG_TIMEOUT_MIN: Duration = Duration::from_millis(100);
 
-/// The progress counter of a replica's state, and the number of the call into that state that was running at the last heartbeat.
+/// The progress counter of a replica's state, and the number of the call into that state that was
+/// running at the last heartbeat.
 type WatchedState = (Weak<StateProgress>, Option<u64>);
 
 /// The source of a node's heartbeats. Clones share their state.
@@ -62,7 +64,8 @@ impl Heartbeat {
                 if !this.is_stuck() {
                     let _ = node.send(ClusterInput::Alive(hang_timeout).into());
                 }
-                // The period is limited, so that the task ends soon after the node, however long the timeout is.
+                // The period is limited, so that the task ends soon after the node, however long
+                // the timeout is.
                 sleep((hang_timeout / HEARTBEATS).min(HANG_TIMEOUT)).await;
             }
         });

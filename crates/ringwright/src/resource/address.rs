@@ -1,4 +1,5 @@
-//! The executor for floating addresses. It only exists on Linux with the feature `floating-address`; elsewhere, opening it fails.
+//! The executor for floating addresses. It only exists on Linux with the feature
+//! `floating-address`; elsewhere, opening it fails.
 
 use std::io;
 use std::net::IpAddr;

@@ -9,9 +9,9 @@ use ringwright_runtime::observer;
 use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
-/// A resource's right to run on this node, from one [start](super::Agent::start) to the next stop. It has the methods of a leader's
-/// `OwnerGuard`, but rests on quorum instead of a majority of the voters. Dropping it changes
-/// nothing.
+/// A resource's right to run on this node, from one [start](super::Agent::start) to the next stop.
+/// It has the methods of a leader's `OwnerGuard`, but rests on quorum instead of a majority of the
+/// voters. Dropping it changes nothing.
 ///
 /// A [leased](super::Resource::leased) resource must check [`ResourceGuard::is_valid`] before each
 /// action. A process may be paused just after that check, so a system that must never accept a late
@@ -28,7 +28,8 @@ pub struct ResourceGuard {
 /// The lease of one start of a resource.
 #[derive(Debug)]
 pub(super) struct Lease {
-    /// The node's clock. It is only read while `state` is locked, so that no renewal can follow a check that has found the lease expired.
+    /// The node's clock. It is only read while `state` is locked, so that no renewal can follow a
+    /// check that has found the lease expired.
     clock: Clock,
     /// What changes.
     state: Mutex<State>,
@@ -77,14 +78,16 @@ impl Lease {
         self.changed.notify_waiters();
     }
 
-    /// Returns the end of the lease; `None` if it has expired, or if `or_stopping` is true and the resource has been asked to stop.
+    /// Returns the end of the lease; `None` if it has expired, or if `or_stopping` is true and the
+    /// resource has been asked to stop.
     fn end(&self, or_stopping: bool) -> Option<Duration> {
         let state = self.state();
         let is_over = state.until <= self.clock.elapsed() || or_stopping && state.is_stopping;
         (!is_over).then_some(state.until)
     }
 
-    /// Waits until [`Self::end`] returns `None`. This reads the clock itself, because the node's thread may be too slow to report the end.
+    /// Waits until [`Self::end`] returns `None`. This reads the clock itself, because the node's
+    /// thread may be too slow to report the end.
     async fn wait(&self, or_stopping: bool) {
         loop {
             let changed = self.changed.notified();
@@ -98,18 +101,19 @@ impl Lease {
 }
 
 impl ResourceGuard {
-    /// Returns the fencing token, which is higher than the token of every other node that has run this resource before. It can't be
-    /// compared with the tokens of leaders and shards.
+    /// Returns the fencing token, which is higher than the token of every other node that has run
+    /// this resource before. It can't be compared with the tokens of leaders and shards.
     ///
-    /// This needs [`Builder::store`](crate::Builder::store): tokens may fall if a quorum forms from nodes that have lost their stored state
-    /// or have missed the last holder's ring.
+    /// This needs [`Builder::store`](crate::Builder::store): tokens may fall if a quorum forms from
+    /// nodes that have lost their stored state or have missed the last holder's ring.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.token
     }
 
-    /// Returns true while the resource may act. Once it has returned false, it always will. It compares the lease with the clock, so the
-    /// answer is also right just after the process was paused or the machine was suspended.
+    /// Returns true while the resource may act. Once it has returned false, it always will. It
+    /// compares the lease with the clock, so the answer is also right just after the process was
+    /// paused or the machine was suspended.
     #[must_use]
     #[track_caller]
     pub fn is_valid(&self) -> bool {

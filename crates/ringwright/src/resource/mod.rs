@@ -1,12 +1,13 @@
-//! Resources: things that the cluster keeps running on exactly one node, placed by Pacemaker's rules. This module needs the feature
-//! `resources`.
+//! Resources: things that the cluster keeps running on exactly one node, placed by Pacemaker's
+//! rules. This module needs the feature `resources`.
 //!
-//! Implement [`Agent`], and give it to [`Builder::resource`] on every node. [`Builder::constraint`] says where resources belong, and
-//! [`Builder::quorum`] which nodes may run them after a split. A running node has
-//! [`Node::watch_placement`], [`Node::why`], [`Node::set_standby`], [`Node::set_score`],
-//! [`Node::clean_up`], [`Node::add_resource`] and [`Node::withdraw_resource`].
+//! Implement [`Agent`], and give it to [`Builder::resource`] on every node. [`Builder::constraint`]
+//! says where resources belong, and [`Builder::quorum`] which nodes may run them after a split. A
+//! running node has [`Node::watch_placement`], [`Node::why`], [`Node::set_standby`],
+//! [`Node::set_score`], [`Node::clean_up`], [`Node::add_resource`] and [`Node::withdraw_resource`].
 //!
-//! This program needs the feature `floating-address`. It runs on two hosts, and keeps a worker beside a floating address:
+//! This program needs the feature `floating-address`. It runs on two hosts, and keeps a worker
+//! beside a floating address:
 //!
 #![cfg_attr(feature = "floating-address", doc = "```no_run")]
 #![cfg_attr(not(feature = "floating-address"), doc = "```ignore")]
@@ -142,8 +143,9 @@ impl Prepared {
         start: impl FnOnce(Launch) -> Result<Node, StartError>,
         tasks: &mut JoinSet<()>,
     ) -> Result<Node, StartError> {
-        // The settings have no secret for revocations. A kernel that confirms a revocation has only silenced its addresses, but the other
-        // nodes would then stop waiting for the guards of this process too.
+        // The settings have no secret for revocations. A kernel that confirms a revocation has only
+        // silenced its addresses, but the other nodes would then stop waiting for the guards of
+        // this process too.
         let settings = (self.supervisor.manager_settings())
             .with_unix_at_zero(host::since_1970().as_secs())
             .with_exact_leases(self.addresses.are_exact());
@@ -171,11 +173,11 @@ pub(crate) fn check_ring_sequence(me: NodeId, store: &mut impl Store) -> Result<
 }
 
 impl<K> Builder<K> {
-    /// Adds a resource, and the agent that starts, stops and monitors it on this node. The module [`resource`](crate::resource) has an
-    /// example. Clones of this builder share the agent.
+    /// Adds a resource, and the agent that starts, stops and monitors it on this node. The module
+    /// [`resource`](crate::resource) has an example. Clones of this builder share the agent.
     ///
-    /// [`Builder::start`] checks all resources and constraints. It fails with the name of the first invalid item, before the other nodes
-    /// have noticed anything.
+    /// [`Builder::start`] checks all resources and constraints. It fails with the name of the first
+    /// invalid item, before the other nodes have noticed anything.
     pub fn resource(mut self, resource: Resource, agent: impl Agent) -> Self {
         self.settings
             .resources
@@ -185,12 +187,14 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Adds a leased resource that is an IP address, such as `192.0.2.7/24` or `2001:db8::7`. Its node adds the address to the interface
-    /// that leads to the address's network, and announces it. The kernel silences the address when its lease ends, even if the process is
-    /// dead or paused. This needs the feature `floating-address`.
+    /// Adds a leased resource that is an IP address, such as `192.0.2.7/24` or `2001:db8::7`. Its
+    /// node adds the address to the interface that leads to the address's network, and announces
+    /// it. The kernel silences the address when its lease ends, even if the process is dead or
+    /// paused. This needs the feature `floating-address`.
     ///
-    /// [`Builder::start`] fails unless the process runs on Linux, with `CAP_NET_ADMIN` and `CAP_NET_RAW`. It creates `nf_tables` tables
-    /// called `ringwright`, so only one such node or daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
+    /// [`Builder::start`] fails unless the process runs on Linux, with `CAP_NET_ADMIN` and
+    /// `CAP_NET_RAW`. It creates `nf_tables` tables called `ringwright`, so only one such node or
+    /// daemon may run in a network namespace. Without `nf_tables`, all leases last seconds.
     ///
     /// If the address's interface has had no carrier for 2 s, the address moves, unless it can run
     /// nowhere else. A host without a carrier takes nothing over, even if it has quorum. A start
@@ -218,8 +222,9 @@ impl<K> Builder<K> {
         self
     }
 
-    /// Sets the function that *fences* the node with a given id: it switches that node's machine off or resets it, for example through a
-    /// cloud's API. It must return `Ok` only once nothing runs there any more. An error, or no answer within a minute, is retried.
+    /// Sets the function that *fences* the node with a given id: it switches that node's machine
+    /// off or resets it, for example through a cloud's API. It must return `Ok` only once nothing
+    /// runs there any more. An error, or no answer within a minute, is retried.
     ///
     /// Every node that disappears without [leaving](Node::shutdown) is fenced, unless it returns
     /// within some seconds. So is a node that hasn't appeared 20 s after the others have gained
@@ -260,10 +265,12 @@ impl Node {
         found.await.map_err(Ended::of_request)
     }
 
-    /// With `true`, moves all resources away from this node, and returns once they have stopped here. The node goes on voting, and keeps
-    /// its leaderships and shards. Standby lasts until a call with `false`, or until the node restarts.
+    /// With `true`, moves all resources away from this node, and returns once they have stopped
+    /// here. The node goes on voting, and keeps its leaderships and shards. Standby lasts until a
+    /// call with `false`, or until the node restarts.
     ///
-    /// The call needs no quorum. It also returns when another call reverses it. If the future is dropped, the request may stay in force.
+    /// The call needs no quorum. It also returns when another call reverses it. If the future is
+    /// dropped, the request may stay in force.
     ///
     /// # Errors
     /// If the node has ended.

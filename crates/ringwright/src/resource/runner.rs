@@ -1,5 +1,5 @@
-//! Carries out the outputs of the sans-IO node's supervisor in the event loop: it updates guards, and runs the agents on the program's
-//! runtime.
+//! Carries out the outputs of the sans-IO node's supervisor in the event loop: it updates guards,
+//! and runs the agents on the program's runtime.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -169,7 +169,8 @@ impl Runner {
         }
     }
 
-    /// Answers the calls of `set_standby` with this argument, and forgets the callers that are gone.
+    /// Answers the calls of `set_standby` with this argument, and forgets the callers that are
+    /// gone.
     fn answer_callers(&mut self, is_on: bool) {
         for (_, reply) in self
             .callers
@@ -349,7 +350,8 @@ fn tell_ownership(resource: &str, token: Option<u64>) {
     });
 }
 
-/// Makes the calls of one agent, until the node has ended. Then stops the resource if it is still started.
+/// Makes the calls of one agent, until the node has ended. Then stops the resource if it is still
+/// started.
 async fn serve(
     name: String,
     agent: SharedAgent,
@@ -394,7 +396,8 @@ async fn serve(
     }
 }
 
-/// Runs the program's code in a task of its own, so that a panic becomes a failure. Returns once that task is gone.
+/// Runs the program's code in a task of its own, so that a panic becomes a failure. Returns once
+/// that task is gone.
 async fn attempt(work: BoxFuture<'static, Result<bool>>, limit: Duration) -> Outcome {
     let task = host::spawn(async move {
         match timeout(limit, work).await {

@@ -25,14 +25,16 @@ pub(crate) const TIME_LIMIT: Duration = Duration::from_mins(1);
 
 /// Returns an address in 127.0.0.0/8 for a host number below 2048, which no other test may use.
 ///
-/// The numbers below 512 belong to [`LoopbackCluster`]. The address includes the process id, which keeps concurrent runs apart.
+/// The numbers below 512 belong to [`LoopbackCluster`]. The address includes the process id, which
+/// keeps concurrent runs apart.
 pub(crate) fn loopback(host: u16) -> Ipv4Addr {
     let [low, high, ..] = std::process::id().to_le_bytes();
     let [last, block] = host.to_le_bytes();
     Ipv4Addr::new(127, high ^ (block << 5), low, last)
 }
 
-/// Returns true if the machine has all of 127.0.0.0/8. A Mac only has 127.0.0.1, and wine 8 treats the other addresses as equal.
+/// Returns true if the machine has all of 127.0.0.0/8. A Mac only has 127.0.0.1, and wine 8 treats
+/// the other addresses as equal.
 fn has_loopback_network() -> bool {
     static ANSWER: OnceLock<bool> = OnceLock::new();
     let share_a_port = || {
@@ -42,8 +44,8 @@ fn has_loopback_network() -> bool {
     *ANSWER.get_or_init(|| share_a_port().is_ok())
 }
 
-/// Returns true, and says so, if this machine can't run a test that needs several IP addresses. corosync's transports `udpu` and `udp` tell
-/// nodes apart by their addresses alone.
+/// Returns true, and says so, if this machine can't run a test that needs several IP addresses.
+/// corosync's transports `udpu` and `udp` tell nodes apart by their addresses alone.
 pub(crate) fn lacks_addresses() -> bool {
     is_skipped(!has_loopback_network(), "several loopback addresses")
 }
@@ -57,7 +59,8 @@ pub(crate) fn lacks_multicast() -> bool {
         )
 }
 
-/// Like [`lacks_multicast`], for a test that also needs the Linux variant's reports of closed ports.
+/// Like [`lacks_multicast`], for a test that also needs the Linux variant's reports of closed
+/// ports.
 pub(crate) fn lacks_error_reports() -> bool {
     let is_portable = std::env::var("RINGWRIGHT_PLATFORM").is_ok_and(|it| it == "portable");
     lacks_multicast() || is_skipped(is_portable, "the error queue")
@@ -70,7 +73,8 @@ fn is_skipped(is_missing: bool, what: &str) -> bool {
     is_missing
 }
 
-/// Returns the address of a host number on 127.0.0.1. The system chooses the port at the first call, and no other number gets that port.
+/// Returns the address of a host number on 127.0.0.1. The system chooses the port at the first
+/// call, and no other number gets that port.
 pub(crate) fn localhost(host: u16) -> SocketAddr {
     static CHOSEN: Mutex<BTreeMap<u16, SocketAddr>> = Mutex::new(BTreeMap::new());
     let mut chosen = CHOSEN.lock().unwrap();
@@ -118,7 +122,8 @@ impl LoopbackCluster {
         }
     }
 
-    /// Returns the transport `udpu`, or on a machine with only 127.0.0.1, knet with a port for each node.
+    /// Returns the transport `udpu`, or on a machine with only 127.0.0.1, knet with a port for each
+    /// node.
     pub(crate) fn network(&self, me: u8) -> Network {
         if has_loopback_network() {
             return Network::Udp(self.udp(me));

@@ -1,11 +1,13 @@
-//! The requests to a program's admin socket, and their answers. The command `ringwright admin` is the client.
+//! The requests to a program's admin socket, and their answers. The command `ringwright admin` is
+//! the client.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-/// A request. Unless its variant says otherwise, it is answered with one [`Step`] after the other, and then `null`.
+/// A request. Unless its variant says otherwise, it is answered with one [`Step`] after the other,
+/// and then `null`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
@@ -73,7 +75,8 @@ pub struct Replica {
     pub not_ready: Option<String>,
     /// True if no sequencer can be elected.
     pub is_unavailable: bool,
-    /// True if the answering node's log is empty, damaged or a copy, and so may lack what that node has acknowledged.
+    /// True if the answering node's log is empty, damaged or a copy, and so may lack what that node
+    /// has acknowledged.
     pub is_log_unsound: bool,
     /// True if the answering node's state differs from other states, and no majority shares it.
     pub is_in_doubt: bool,

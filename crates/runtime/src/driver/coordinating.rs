@@ -15,7 +15,8 @@ impl<T: Transport> Driver<T> {
             .zip(self.node.as_ref().map(Node::stack))
     }
 
-    /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of its outputs.
+    /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of
+    /// its outputs.
     pub(super) async fn coordinate(&mut self) -> Result<(), Ended> {
         loop {
             while let Some(input) = self
@@ -33,7 +34,8 @@ impl<T: Transport> Driver<T> {
             };
             runner.flush(node);
             if let Some(why) = runner.take_exclusion() {
-                // This node has to leave, because the other nodes can't open links to its successor while it still answers.
+                // This node has to leave, because the other nodes can't open links to its successor
+                // while it still answers.
                 self.reason = Some(why);
                 self.leave()?;
                 self.input(Input::Leave);

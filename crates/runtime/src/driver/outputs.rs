@@ -1,5 +1,5 @@
-//! The step of the event loop that carries out the sans-IO node's outputs: it sends datagrams, stores state, and passes events to the
-//! program.
+//! The step of the event loop that carries out the sans-IO node's outputs: it sends datagrams,
+//! stores state, and passes events to the program.
 
 use std::time::Duration;
 
@@ -21,8 +21,9 @@ use crate::{Ended, LinkSockets, Network, Socket, Transport, knet};
 /// Minimum time between two logged send failures.
 const UNSENT_LOG_PERIOD: Duration = Duration::from_secs(10);
 
-/// After this many deliveries in a row, the loop yields so that sessions on the same thread can read. Otherwise a burst would overflow
-/// their queues. Each 4 KiB of payload counts as one more delivery.
+/// After this many deliveries in a row, the loop yields so that sessions on the same thread can
+/// read. Otherwise a burst would overflow their queues. Each 4 KiB of payload counts as one more
+/// delivery.
 const CONSECUTIVE_DELIVERIES_MAX: usize = 64;
 
 impl<T: Transport> Driver<T> {

@@ -1,6 +1,7 @@
 //! The step of the event loop that handles requests from the program's handles and group sessions.
 //!
-//! A request that finds the node's send queue full is kept and retried, which makes the senders wait.
+//! A request that finds the node's send queue full is kept and retried, which makes the senders
+//! wait.
 
 use std::sync::atomic::Ordering;
 use std::task::{Context, Poll, Waker};
@@ -32,7 +33,8 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Retries the requests that found the node's send queue full, and then takes a bounded number of new requests.
+    /// Retries the requests that found the node's send queue full, and then takes a bounded number
+    /// of new requests.
     pub(super) fn take_requests(&mut self) {
         if self.node.is_none() {
             return;
@@ -44,14 +46,16 @@ impl<T: Transport> Driver<T> {
             }
         }
         if self.leaving {
-            // The node has accepted every request that was made before the order to leave, so it can now be told to leave.
+            // The node has accepted every request that was made before the order to leave, so it
+            // can now be told to leave.
             self.input(Input::Leave);
             return;
         }
         self.take_pending(REQUESTS_MAX);
     }
 
-    /// Handles up to `max` waiting requests, and returns their number. Taking them together wakes the blocked senders only once.
+    /// Handles up to `max` waiting requests, and returns their number. Taking them together wakes
+    /// the blocked senders only once.
     fn take_pending(&mut self, max: usize) -> usize {
         // Polling an empty queue would replace the loop's waker in each turn.
         if self.inbox.requests.is_empty() {
@@ -148,7 +152,8 @@ impl<T: Transport> Driver<T> {
         if let Some(node) = unreachable {
             return Err(RequestError::NoAddress(node));
         }
-        // The node hasn't started yet. A temporary engine checks the configuration, which then replaces the initial one.
+        // The node hasn't started yet. A temporary engine checks the configuration, which then
+        // replaces the initial one.
         if let Some(waiting) = &mut self.setup {
             Engine::new(config.clone(), waiting.stable, waiting.seed, Instant::ZERO)
                 .map_err(|why| RequestError::Rejected(Rejected::Config(why)))?;

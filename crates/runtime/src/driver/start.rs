@@ -155,9 +155,10 @@ impl Launch {
 
     /// Spawns the event loop, and returns its handle.
     ///
-    /// `address` reports whether the node's own address is on this machine. The node starts when the address first appears; any
-    /// earlier, it would form a ring alone. The socket is closed when the address disappears and bound again when it returns;
-    /// meanwhile the node keeps running and keeps its queued messages. If nothing monitors the address, pass
+    /// `address` reports whether the node's own address is on this machine. The node starts when
+    /// the address first appears; any earlier, it would form a ring alone. The socket is closed
+    /// when the address disappears and bound again when it returns; meanwhile the node keeps
+    /// running and keeps its queued messages. If nothing monitors the address, pass
     /// `watch::channel(true).1`: binding is then retried every second until it succeeds.
     ///
     /// # Errors

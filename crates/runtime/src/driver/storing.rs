@@ -1,7 +1,7 @@
 //! Saves the ring's state to the [`Store`](crate::Store).
 //!
-//! Ring sequence numbers are normally saved ahead of their use, while the loop keeps running. Only when the node can't go on without a
-//! saved state does the loop wait for the disk.
+//! Ring sequence numbers are normally saved ahead of their use, while the loop keeps running. Only
+//! when the node can't go on without a saved state does the loop wait for the disk.
 
 use std::future::pending;
 use std::io;
@@ -27,7 +27,8 @@ pub(super) struct StableSaver {
     next: Option<Stable>,
     /// The attempt in progress, with the state that it saves.
     writing: Option<(Stable, SaveAttempt)>,
-    /// After a failure: the time of the next attempt, and the pause to use if that attempt fails too.
+    /// After a failure: the time of the next attempt, and the pause to use if that attempt fails
+    /// too.
     retry: Option<(Instant, Duration)>,
     /// The preallocated ring sequence number that the node wants to be told about once it is saved.
     preallocating: Option<u64>,
@@ -39,7 +40,8 @@ impl StableSaver {
         (self.next, self.preallocating) = (Some(stable), Some(stable.ring_seq));
     }
 
-    /// Returns the preallocated ring sequence number once it is saved. Waits for ever if no preallocation is in progress. Cancel safe.
+    /// Returns the preallocated ring sequence number once it is saved. Waits for ever if no
+    /// preallocation is in progress. Cancel safe.
     pub(super) async fn preallocated(&mut self, store: &Arc<SharedStore>) -> u64 {
         while !self.is_done() {
             // A failed attempt has already logged its error, and is retried.
@@ -51,7 +53,8 @@ impl StableSaver {
         }
     }
 
-    /// Completes an attempt in progress. Otherwise it might overwrite what the next node in this directory saves.
+    /// Completes an attempt in progress. Otherwise it might overwrite what the next node in this
+    /// directory saves.
     pub(super) async fn finish(&mut self) {
         if let Some((_, writing)) = self.writing.take() {
             // A failure doesn't matter, because no ring has used these sequence numbers.
@@ -97,10 +100,12 @@ impl StableSaver {
 }
 
 impl<T: Transport> Driver<T> {
-    /// Makes a state durable before the node goes on: its first ring sequence number, or the expected votes.
+    /// Makes a state durable before the node goes on: its first ring sequence number, or the
+    /// expected votes.
     ///
-    /// If saving fails, the node pauses and retries. To its peers it then looks like a paused process: they continue without it, and let it
-    /// rejoin afterwards. Meanwhile it still answers queries, and can be told to leave.
+    /// If saving fails, the node pauses and retries. To its peers it then looks like a paused
+    /// process: they continue without it, and let it rejoin afterwards. Meanwhile it still answers
+    /// queries, and can be told to leave.
     pub(super) async fn store(&mut self, stable: Stable) -> Result<(), Ended> {
         self.saver.next = Some(stable);
         let (mut failure, mut waiting) = (None, Vec::new());

@@ -17,7 +17,8 @@ use crate::{KnetTransport, Network, files};
 
 /// Returns the transport of node `me`, and its address on the first link.
 pub(super) fn links(config: &Config, me: NodeId) -> Result<(Network, IpAddr), ConfError> {
-    // `resolve` has replaced the names on all other links by addresses. The addresses for the names on link 0 are in the node entries.
+    // `resolve` has replaced the names on all other links by addresses. The addresses for the names
+    // on link 0 are in the node entries.
     let resolved = |name: &str| {
         let mut nodes = config.nodes.iter();
         let node = nodes.find(|node| node.ring0_addr() == Some(name));

@@ -1,7 +1,8 @@
-//! The framing of a journal's records. Each record's checksum is seeded with the checksum of the record before it, so that a missing or
-//! misplaced record is detected.
+//! The framing of a journal's records. Each record's checksum is seeded with the checksum of the
+//! record before it, so that a missing or misplaced record is detected.
 //!
-//! `PartWriter` writes records through a [`Chain`], and `ringwright-explain` reads them through one.
+//! `PartWriter` writes records through a [`Chain`], and `ringwright-explain` reads them through
+//! one.
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -107,7 +108,8 @@ impl Chain {
     }
 }
 
-/// Returns true if all bytes are zero, as in pages that were never written because of a power failure.
+/// Returns true if all bytes are zero, as in pages that were never written because of a power
+/// failure.
 fn is_all_zero(bytes: &[u8]) -> bool {
     bytes.iter().all(|&byte| byte == 0)
 }
@@ -118,7 +120,8 @@ fn check(header: &[u8]) -> u8 {
     xxh3_64_with_seed(header, 1).to_le_bytes()[0] | 1
 }
 
-/// Appends a varint: seven bits per byte, lowest first, with the highest bit set in all bytes but the last.
+/// Appends a varint: seven bits per byte, lowest first, with the highest bit set in all bytes but
+/// the last.
 pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     while number >= 0x80 {
         out.push(number.to_le_bytes()[0] | 0x80);
@@ -127,7 +130,8 @@ pub fn put_varint(out: &mut Vec<u8>, mut number: u64) {
     out.push(number.to_le_bytes()[0]);
 }
 
-/// Reads a varint from the front of `from`. Returns `None` and consumes nothing if it is incomplete or has more than 64 bits.
+/// Reads a varint from the front of `from`. Returns `None` and consumes nothing if it is incomplete
+/// or has more than 64 bits.
 pub fn take_varint(from: &mut &[u8]) -> Option<u64> {
     let mut number = 0_u64;
     for (index, &byte) in from.iter().enumerate().take(10) {

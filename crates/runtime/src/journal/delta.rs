@@ -1,15 +1,16 @@
-//! Delta encoding for the datagrams in a journal. It keeps the journal of an idle ring small, because successive tokens differ in only a
-//! few bytes.
+//! Delta encoding for the datagrams in a journal. It keeps the journal of an idle ring small,
+//! because successive tokens differ in only a few bytes.
 //!
-//! A delta begins with the datagram's length, followed by runs until the datagram is complete. Each run has the number of bytes that equal
-//! the reference, the number of new bytes, and the new bytes. All numbers are varints.
+//! A delta begins with the datagram's length, followed by runs until the datagram is complete. Each
+//! run has the number of bytes that equal the reference, the number of new bytes, and the new
+//! bytes. All numbers are varints.
 
 use bytes::Bytes;
 
 use super::chain::{put_varint, take_varint};
 
-/// The longest datagram that is delta-encoded, in bytes. Longer datagrams carry payloads, so they are stored as they are, and never used as
-/// references.
+/// The longest datagram that is delta-encoded, in bytes. Longer datagrams carry payloads, so they
+/// are stored as they are, and never used as references.
 const LEN_MAX: usize = 512;
 
 /// Minimum number of consecutive equal bytes that is worth a new run.
@@ -20,8 +21,8 @@ const EQUAL_MIN: usize = 3;
 pub struct References([Bytes; 8]);
 
 impl References {
-    /// Encodes a datagram as a delta, or returns `None` if that wouldn't be shorter. Either way, the datagram becomes the reference for the
-    /// next datagram of its type.
+    /// Encodes a datagram as a delta, or returns `None` if that wouldn't be shorter. Either way,
+    /// the datagram becomes the reference for the next datagram of its type.
     pub fn encode(&mut self, datagram: &Bytes) -> Option<Vec<u8>> {
         let slot = slot(datagram)?;
         let reference = std::mem::replace(&mut self.0[slot], datagram.clone());
@@ -116,7 +117,8 @@ mod tests {
         token[3] = 0;
         let mut next = token;
         next[17] = 8;
-        // The 7 bytes are: the slot, the length, 17 equal bytes, 1 new byte, its value, 52 equal bytes, and 0 new bytes.
+        // The 7 bytes are: the slot, the length, 17 equal bytes, 1 new byte, its value, 52 equal
+        // bytes, and 0 new bytes.
         assert_eq!(
             round_trip(&[&token, &next, &next]),
             [None, Some(7), Some(4)]

@@ -1,5 +1,5 @@
-//! A running digest of all of a node's outputs. The journal stores it at checkpoints, so that a replay can tell whether it behaves exactly
-//! like the recorded node.
+//! A running digest of all of a node's outputs. The journal stores it at checkpoints, so that a
+//! replay can tell whether it behaves exactly like the recorded node.
 
 use std::fmt::{self, Write};
 

@@ -1,4 +1,5 @@
-//! The errors that reading or replaying a journal can have. Each names the file, and the position of the damage if it is known.
+//! The errors that reading or replaying a journal can have. Each names the file, and the position
+//! of the damage if it is known.
 
 use std::path::PathBuf;
 use std::{fmt, io};

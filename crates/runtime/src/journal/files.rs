@@ -1,7 +1,8 @@
-//! The files of a journal, and the thread that writes them, so that the node's event loop never waits for this disk.
+//! The files of a journal, and the thread that writes them, so that the node's event loop never
+//! waits for this disk.
 //!
-//! The part that is being written is called `FILE`. Once it is complete, it is renamed to `FILE.N`, where N is its number. The writer holds
-//! a lock on `FILE.lock`.
+//! The part that is being written is called `FILE`. Once it is complete, it is renamed to `FILE.N`,
+//! where N is its number. The writer holds a lock on `FILE.lock`.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Write};
@@ -65,8 +66,8 @@ pub(super) struct Files {
 }
 
 impl Files {
-    /// Locks the journal, renames the part that an earlier process has left, and starts the thread. Also returns the number of the first
-    /// new part.
+    /// Locks the journal, renames the part that an earlier process has left, and starts the thread.
+    /// Also returns the number of the first new part.
     pub(super) fn open(path: PathBuf, size: u64) -> io::Result<(Self, u64)> {
         let named = |error: io::Error| {
             let text = format!("{}: {error}", path.display());
@@ -88,7 +89,8 @@ impl Files {
             .name("journal".into())
             .spawn(move || {
                 disk.work(&receiver, &thread_shared);
-                // Release the lock before signalling that we are done, so that the next writer can take it at once.
+                // Release the lock before signalling that we are done, so that the next writer can
+                // take it at once.
                 drop(disk);
                 drop(done_tx);
             })?;
@@ -100,7 +102,8 @@ impl Files {
         Ok((files, number))
     }
 
-    /// Queues a command; returns `false` and does nothing if too much is queued already or the disk has failed.
+    /// Queues a command; returns `false` and does nothing if too much is queued already or the disk
+    /// has failed.
     pub(super) fn send(&self, command: Command) -> bool {
         let len = command.len();
         let waiting = self.shared.queued.load(Ordering::Acquire);
@@ -129,7 +132,8 @@ impl Files {
     /// Waits until everything is written, up to a time limit.
     pub(super) fn close(&mut self, time_limit: Duration) {
         self.commands = None;
-        // Nothing is ever sent, so this returns when the thread ends, or times out if the disk hangs.
+        // Nothing is ever sent, so this returns when the thread ends, or times out if the disk
+        // hangs.
         let _ = self.done.recv_timeout(time_limit);
     }
 }
@@ -189,7 +193,8 @@ impl Disk {
         }
     }
 
-    /// Deletes the oldest parts until the next part fits, which starts with `initial` bytes and may grow by an eighth of the limit.
+    /// Deletes the oldest parts until the next part fits, which starts with `initial` bytes and may
+    /// grow by an eighth of the limit.
     fn delete_oldest(&self, initial: u64) -> io::Result<()> {
         let mut parts = Vec::new();
         for (number, path) in rotated(&self.path)? {

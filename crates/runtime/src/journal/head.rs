@@ -1,4 +1,5 @@
-//! The types that a journal's records contain. The recorder writes them as CBOR, and `ringwright-explain` reads them.
+//! The types that a journal's records contain. The recorder writes them as CBOR, and
+//! `ringwright-explain` reads them.
 
 use ciborium::Value;
 use ringwright_node::unstable::{Request, Setup, manager};
@@ -14,8 +15,8 @@ pub const FORMAT: u32 = 1;
 /// The head of a part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Head {
-    /// When the process began to write the journal, in nanoseconds since 1970 by the host's clock. It is the same in all parts of one run
-    /// of a node, and so identifies that run.
+    /// When the process began to write the journal, in nanoseconds since 1970 by the host's clock.
+    /// It is the same in all parts of one run of a node, and so identifies that run.
     pub life: u64,
     /// The part's number; it increases by one with each part, even across runs.
     pub part: u64,

@@ -1,11 +1,13 @@
 //! A journal of a node's timed inputs, kept in files, so that its past can be replayed.
 //!
-//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and `ringwright-explain` feeds them to the same
-//! core, which then behaves the same. Outputs are not stored; instead, an occasional [`Checkpoint`] holds a digest of them, which shows
-//! whether and where a replay diverges.
+//! A node depends only on its timed inputs: [`Journal`] records them while the node runs, and
+//! `ringwright-explain` feeds them to the same core, which then behaves the same. Outputs are not
+//! stored; instead, an occasional [`Checkpoint`] holds a digest of them, which shows whether and
+//! where a replay diverges.
 //!
-//! A journal is a sequence of **parts**, files of a bounded size, of which the oldest are deleted. Each part can be replayed by
-//! itself: it begins with the node's start, or with a snapshot of the running node. Its format:
+//! A journal is a sequence of **parts**, files of a bounded size, of which the oldest are deleted.
+//! Each part can be replayed by itself: it begins with the node's start, or with a snapshot of the
+//! running node. Its format:
 //!
 //! ```text
 //! ringwright journal FORMAT VERSION⏎       a line of text: the format's number and the version that wrote it
@@ -31,9 +33,9 @@
 //! | 8 host | CBOR of [`HostEvent`] |
 //! | 9 end | the reason, as text |
 //!
-//! Each checksum depends on all earlier records, so a missing, repeated or misplaced record is always detected. A record cut off
-//! by a crash, or zeros left by the file system, is a torn tail: reported and ignored. Any other damage is an error with its
-//! position.
+//! Each checksum depends on all earlier records, so a missing, repeated or misplaced record is
+//! always detected. A record cut off by a crash, or zeros left by the file system, is a torn tail:
+//! reported and ignored. Any other damage is an error with its position.
 
 pub mod chain;
 pub mod delta;

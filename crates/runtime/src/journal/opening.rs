@@ -1,5 +1,5 @@
-//! Reads the beginning of a part of a journal: the first line with the format, and the head record. The recorder needs it to number the
-//! parts, and a reader continues from it.
+//! Reads the beginning of a part of a journal: the first line with the format, and the head record.
+//! The recorder needs it to number the parts, and a reader continues from it.
 
 use serde::de::DeserializeOwned;
 

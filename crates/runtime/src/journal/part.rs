@@ -1,4 +1,5 @@
-//! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the thread that writes the files.
+//! Encodes the records of one part of a journal as bytes. The recorder passes these bytes to the
+//! thread that writes the files.
 
 use ringwright_node::unstable::Request;
 use ringwright_totem::{Input, Instant};
@@ -9,7 +10,8 @@ use super::delta::References;
 use super::head::{Checkpoint, FORMAT, Head, Record, Start};
 use crate::optional::HostEvent;
 
-/// The values of a record's first byte. The documentation of the module `journal` describes the body of each kind.
+/// The values of a record's first byte. The documentation of the module `journal` describes the
+/// body of each kind.
 #[expect(missing_docs, reason = "the module `journal` has a table of the kinds")]
 pub mod kind {
     pub const HEAD: u8 = 0;
@@ -76,7 +78,8 @@ impl PartWriter {
         part
     }
 
-    /// Adds a record. If it is earlier than the last one, it gets the same time, since a node's time never goes backwards.
+    /// Adds a record. If it is earlier than the last one, it gets the same time, since a node's
+    /// time never goes backwards.
     pub fn record(&mut self, at: Instant, record: &Record) {
         match record {
             Record::Input(input) => self.input(at, input),

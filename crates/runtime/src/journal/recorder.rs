@@ -1,4 +1,5 @@
-//! [`Journal`], which records a running node. The event loop passes it every input and output through the `Recorder` trait.
+//! [`Journal`], which records a running node. The event loop passes it every input and output
+//! through the `Recorder` trait.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -17,7 +18,8 @@ use crate::optional::{HostEvent, Recorder};
 /// Maximum number of inputs between two checkpoints.
 const CHECKPOINT_INPUTS: u64 = 256;
 
-/// The number of parts in a full journal. A part is completed when it has reached this fraction of the journal's size.
+/// The number of parts in a full journal. A part is completed when it has reached this fraction of
+/// the journal's size.
 const PARTS: u64 = 8;
 
 /// Maximum time to wait for the disk when the node ends.
@@ -25,20 +27,23 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 
 /// Records one run of a node: pass it to [`Launch::with_journal`](crate::Launch::with_journal).
 ///
-/// A thread writes the files; the node's loop only queues bytes, at most 16 MiB. If the disk is too slow, inputs are skipped,
-/// which is logged, and a new part continues from a snapshot once there is room. If the disk is full or fails, that is logged
-/// once, the journal ends there, and the node keeps running.
+/// A thread writes the files; the node's loop only queues bytes, at most 16 MiB. If the disk is too
+/// slow, inputs are skipped, which is logged, and a new part continues from a snapshot once there
+/// is room. If the disk is full or fails, that is logged once, the journal ends there, and the node
+/// keeps running.
 #[derive(Debug)]
 pub struct Journal {
     /// The handle to the thread that writes the files.
     files: Files,
     /// The limit for all parts together, in bytes.
     size: u64,
-    /// When this journal was created, in nanoseconds since 1970. It identifies this run in the head of each part.
+    /// When this journal was created, in nanoseconds since 1970. It identifies this run in the head
+    /// of each part.
     life: u64,
     /// The number of the next part.
     number: u64,
-    /// The part that is being written; `None` while inputs are being skipped because the disk is too slow.
+    /// The part that is being written; `None` while inputs are being skipped because the disk is
+    /// too slow.
     part: Option<PartWriter>,
     /// Length of the part's head and start or snapshot, in bytes.
     opening_len: u64,
@@ -52,16 +57,19 @@ pub struct Journal {
     counters: Counters,
     /// The number of inputs at the last checkpoint.
     checkpointed: u64,
-    /// True if the membership or the quorum has changed since the last checkpoint, so that a new checkpoint is due.
+    /// True if the membership or the quorum has changed since the last checkpoint, so that a new
+    /// checkpoint is due.
     checkpoint_due: bool,
     /// True once the node has started.
     started: bool,
 }
 
 impl Journal {
-    /// Creates a journal at `path`, limited to about `size` bytes, but at least [`JOURNAL_SIZE_MIN`](super::JOURNAL_SIZE_MIN).
+    /// Creates a journal at `path`, limited to about `size` bytes, but at least
+    /// [`JOURNAL_SIZE_MIN`](super::JOURNAL_SIZE_MIN).
     ///
-    /// A journal that an earlier process has left at `path` is renamed, and kept as a part while it fits into the limit.
+    /// A journal that an earlier process has left at `path` is renamed, and kept as a part while it
+    /// fits into the limit.
     ///
     /// # Errors
     ///
@@ -126,7 +134,8 @@ impl Journal {
         }
     }
 
-    /// Passes the new bytes to the thread. If its queue is full, the part ends, and inputs are skipped until the disk has caught up.
+    /// Passes the new bytes to the thread. If its queue is full, the part ends, and inputs are
+    /// skipped until the disk has caught up.
     fn flush(&mut self) {
         let Some(part) = self.part.as_mut().filter(|part| part.waiting() > 0) else {
             return;

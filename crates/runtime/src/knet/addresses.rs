@@ -22,7 +22,8 @@ type Watch = dyn Fn(IpAddr) -> watch::Receiver<bool> + Send + Sync;
 pub(super) struct AddressState {
     /// True if the address is on this machine.
     pub(super) is_present: bool,
-    /// How often the state has changed. It is counted because even an address that was only gone for a moment needs a new socket.
+    /// How often the state has changed. It is counted because even an address that was only gone
+    /// for a moment needs a new socket.
     changes: u32,
 }
 
@@ -35,7 +36,8 @@ type Tasks = VecMap<u8, (IpAddr, AbortHandle)>;
 /// Monitors addresses. Clones share their state.
 #[derive(Clone)]
 pub(super) struct Addresses {
-    /// The function that monitors an address. If it is `None`, all addresses are assumed to be present.
+    /// The function that monitors an address. If it is `None`, all addresses are assumed to be
+    /// present.
     watch: Option<Arc<Watch>>,
     /// Publishes the state of each link's address. Two tasks wait for a change, and tokio's
     /// channel would wake them in a random order, so that a simulation wouldn't repeat.

@@ -1,4 +1,5 @@
-//! Turns the events of the knet protocol into log lines for the operator: links that fail or work again, and packets that were dropped.
+//! Turns the events of the knet protocol into log lines for the operator: links that fail or work
+//! again, and packets that were dropped.
 
 use ringwright_node::unstable::knet::{Cause, Config, DropReason, Event};
 use ringwright_totem::NodeId;

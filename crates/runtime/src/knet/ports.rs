@@ -1,6 +1,7 @@
 //! The UDP sockets of this node's knet links, one for each link.
 //!
-//! A socket is bound while its address is on the machine, and replaced if it fails. `LinkSockets` reads from and writes to these sockets.
+//! A socket is bound while its address is on the machine, and replaced if it fails. `LinkSockets`
+//! reads from and writes to these sockets.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -63,7 +64,8 @@ pub(super) struct Ports {
     states: watch::Receiver<AddressStates>,
     /// The states of the addresses at the last update.
     seen: AddressStates,
-    /// The socket that the program has given for link 0. That socket keeps its port, so it is also used again after a failure.
+    /// The socket that the program has given for link 0. That socket keeps its port, so it is also
+    /// used again after a failure.
     given: Option<UdpSocket>,
     /// When to retry binding.
     retry: Option<Instant>,
@@ -72,7 +74,8 @@ pub(super) struct Ports {
 }
 
 impl Ports {
-    /// Binds a socket for each address that is present. Fails if none can be bound. Link 0 uses the socket `given`, unless it is `None`.
+    /// Binds a socket for each address that is present. Fails if none can be bound. Link 0 uses the
+    /// socket `given`, unless it is `None`.
     pub(super) fn bind(
         own: &BTreeMap<u8, SocketAddr>,
         mut states: watch::Receiver<AddressStates>,
@@ -153,7 +156,8 @@ impl Ports {
         self.retry = Some(Instant::now() + RETRY_FIRST);
     }
 
-    /// Changes this node's addresses. Sockets whose address stays are kept. Returns the links whose address changed.
+    /// Changes this node's addresses. Sockets whose address stays are kept. Returns the links whose
+    /// address changed.
     pub(super) fn set_addresses(&mut self, own: &BTreeMap<u8, SocketAddr>) -> Vec<u8> {
         let mut lost = Vec::new();
         for link in links() {
@@ -168,7 +172,8 @@ impl Ports {
         lost
     }
 
-    /// Binds and closes sockets as addresses appear and disappear. Returns the links whose address changed.
+    /// Binds and closes sockets as addresses appear and disappear. Returns the links whose address
+    /// changed.
     pub(super) fn update(&mut self) -> Vec<u8> {
         let mut lost = Vec::new();
         let before = self.seen;

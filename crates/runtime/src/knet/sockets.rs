@@ -23,19 +23,22 @@ use crate::{BATCH_MAX, Counters, KnetStatistics};
 /// Maximum number of consecutive batches of datagrams before the protocol's timers get a turn.
 const CONSECUTIVE_BATCHES_MAX: u32 = 64;
 
-/// The maximum number of batches that are read when pending datagrams are discarded. It is more than the kernel's buffers hold.
+/// The maximum number of batches that are read when pending datagrams are discarded. It is more
+/// than the kernel's buffers hold.
 const DRAIN_MAX: usize = 1 << 12;
 
-/// The maximum number of ICMP error reports that are read before a socket's datagrams. It is limited because anybody can send such reports.
+/// The maximum number of ICMP error reports that are read before a socket's datagrams. It is
+/// limited because anybody can send such reports.
 const REPORTS_MAX: usize = 64;
 
-/// How many bytes of messages are encrypted before they are sent, which is about what one system call takes. The receivers can then decrypt
-/// them while this node encrypts the next messages.
+/// How many bytes of messages are encrypted before they are sent, which is about what one system
+/// call takes. The receivers can then decrypt them while this node encrypts the next messages.
 const FLUSH_BYTES: usize = 56 << 10;
 
 /// The time taken is measured for each of this many calls of the node at the start.
 const TIMED_FIRST: u64 = 1000;
-/// After that, one call in this many is measured. The number is prime, so that the samples don't follow a pattern in the traffic.
+/// After that, one call in this many is measured. The number is prime, so that the samples don't
+/// follow a pattern in the traffic.
 const TIMED_PERIOD: u64 = 127;
 
 /// The link, destination and type of a datagram.
@@ -182,7 +185,8 @@ impl LinkSockets {
         };
     }
 
-    /// Discards the pending messages. Pings and pongs are still processed, so that the links stay up.
+    /// Discards the pending messages. Pings and pongs are still processed, so that the links stay
+    /// up.
     pub(crate) fn drain(&mut self, node: &mut Node, clock: Clock) {
         for _ in 0..DRAIN_MAX {
             self.read(node, clock);
@@ -209,7 +213,8 @@ impl LinkSockets {
         None
     }
 
-    /// Notes that the queued datagrams complete this frame. Returns true if they should be sent now.
+    /// Notes that the queued datagrams complete this frame. Returns true if they should be sent
+    /// now.
     pub(crate) fn end_frame(&mut self, to: Target, frame: &[u8]) -> bool {
         self.frame_bytes += frame.len();
         self.result.get_or_insert(Ok(()));
@@ -237,8 +242,8 @@ impl LinkSockets {
         self.result.take()
     }
 
-    /// Sends the queued datagrams, grouped by destination. If `end_with_token` is true, the last datagram with data is the token, which
-    /// stays last.
+    /// Sends the queued datagrams, grouped by destination. If `end_with_token` is true, the last
+    /// datagram with data is the token, which stays last.
     pub(crate) async fn flush(&mut self, node: &mut Node, clock: Clock, end_with_token: bool) {
         sort_by_destination(&mut self.outgoing, end_with_token);
         let mut rest = &self.outgoing[..];
@@ -267,8 +272,8 @@ impl LinkSockets {
                     },
                 );
             }
-            // The error is reported, but doesn't take the link down, because it may stem from a forged ICMP packet. Only unanswered pings
-            // do that.
+            // The error is reported, but doesn't take the link down, because it may stem from a
+            // forged ICMP packet. Only unanswered pings do that.
             if sent.is_err() && kind == PacketType::Data && !matches!(self.result, Some(Err(_))) {
                 self.result = Some(sent);
             }
@@ -333,7 +338,8 @@ fn pass_report(node: &mut Node, clock: Clock, link: u8, report: Report) {
     node.handle_link_input(clock.now(), input);
 }
 
-/// Passes a socket's pending datagrams to the node, up to one batch. Returns true if no more are pending.
+/// Passes a socket's pending datagrams to the node, up to one batch. Returns true if no more are
+/// pending.
 fn read_port(
     node: &mut Node,
     clock: Clock,
@@ -341,7 +347,8 @@ fn read_port(
     link: u8,
     port: &mut Port,
 ) -> io::Result<bool> {
-    // The number of calls is limited too, so that a flood of invalid datagrams can't keep the loop from its timers.
+    // The number of calls is limited too, so that a flood of invalid datagrams can't keep the loop
+    // from its timers.
     for _ in 0..BATCH_MAX {
         if node.links().map_or(0, Links::backlog) >= BATCH_MAX {
             break;
@@ -362,16 +369,17 @@ fn read_port(
     Ok(false)
 }
 
-/// A datagram with at least this many bytes counts as part of a burst. Full fragments are longer even with the smallest MTU, and shorter
-/// datagrams hardly fill a queue.
+/// A datagram with at least this many bytes counts as part of a burst. Full fragments are longer
+/// even with the smallest MTU, and shorter datagrams hardly fill a queue.
 const FRAGMENT_MIN: usize = 400;
 
-/// Sorts the datagrams by destination, so that one system call can send several of them. The protocol rotates which node gets the first
-/// copy of a long message, and that node stays first.
+/// Sorts the datagrams by destination, so that one system call can send several of them. The
+/// protocol rotates which node gets the first copy of a long message, and that node stays first.
 ///
-/// With `end_with_token`, the token stays last. If it overtook the messages for other nodes, flow control wouldn't see the queue on a
-/// narrow uplink. The messages for the token's receiver normally go just before the token. They don't when it is that node's turn to be
-/// first in a burst, because a short queue would otherwise drop that node's copies every time.
+/// With `end_with_token`, the token stays last. If it overtook the messages for other nodes, flow
+/// control wouldn't see the queue on a narrow uplink. The messages for the token's receiver
+/// normally go just before the token. They don't when it is that node's turn to be first in a
+/// burst, because a short queue would otherwise drop that node's copies every time.
 fn sort_by_destination<A: Copy + Ord>(
     outgoing: &mut [((u8, A, PacketType), Bytes)],
     end_with_token: bool,

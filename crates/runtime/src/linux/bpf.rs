@@ -1,7 +1,7 @@
 //! Builds classic BPF socket filters (`linux/filter.h`).
 //!
-//! The sockets of floating addresses would receive every ARP frame or address notification of the host. With a filter, the kernel drops the
-//! irrelevant ones without waking this process.
+//! The sockets of floating addresses would receive every ARP frame or address notification of the
+//! host. With a filter, the kernel drops the irrelevant ones without waking this process.
 
 use std::io;
 use std::os::fd::AsFd;

@@ -1,7 +1,7 @@
 //! Reads the host's interfaces and addresses through rtnetlink, and tracks their changes.
 //!
-//! The daemon uses this to wait until its own address can be bound, and to notice an unplugged cable. The types of the table are in
-//! `interfaces`.
+//! The daemon uses this to wait until its own address can be bound, and to notice an unplugged
+//! cable. The types of the table are in `interfaces`.
 
 use std::io;
 use std::net::IpAddr;
@@ -18,10 +18,11 @@ use crate::linux::interfaces::{Address, Carrier, Interfaces, Lifetime, Link};
 use crate::linux::netlink;
 use crate::linux::worker::ADDRESSES;
 
-/// Keeps a table of this network namespace's interfaces and addresses up to date, on tokio's current runtime, until all receivers
-/// are dropped.
+/// Keeps a table of this network namespace's interfaces and addresses up to date, on tokio's
+/// current runtime, until all receivers are dropped.
 ///
-/// Every change rereads the whole table. Lost messages therefore don't matter, and a mix of old and new entries never lasts long.
+/// Every change rereads the whole table. Lost messages therefore don't matter, and a mix of old and
+/// new entries never lasts long.
 pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
     let (connection, _, mut changes) = new_multicast_connection(&[
         MulticastGroup::Link,
@@ -56,10 +57,12 @@ pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
     Ok(receiver)
 }
 
-/// Watches whether an address can be bound, on tokio's current runtime, until all receivers are dropped. Once the interface has
-/// had a carrier, the address is unusable while the carrier is lost. An interface that never had one may still get it.
+/// Watches whether an address can be bound, on tokio's current runtime, until all receivers are
+/// dropped. Once the interface has had a carrier, the address is unusable while the carrier is
+/// lost. An interface that never had one may still get it.
 ///
-/// Receivers are notified even if a change was reverted before they looked, so the value may be unchanged.
+/// Receivers are notified even if a change was reverted before they looked, so the value may be
+/// unchanged.
 #[must_use]
 pub fn watch(ip: IpAddr, mut tables: channel::Receiver<Interfaces>) -> channel::Receiver<bool> {
     let mut state = tables.borrow_and_update().state(ip);
@@ -88,7 +91,8 @@ pub fn watch(ip: IpAddr, mut tables: channel::Receiver<Interfaces>) -> channel::
     receiver
 }
 
-/// Reads the table on another thread: the kernel makes a reader wait for any process that changes the network.
+/// Reads the table on another thread: the kernel makes a reader wait for any process that changes
+/// the network.
 async fn read() -> io::Result<Interfaces> {
     ADDRESSES.run(interfaces).await
 }

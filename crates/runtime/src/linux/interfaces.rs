@@ -1,5 +1,5 @@
-//! A snapshot of the host's network interfaces and addresses, and what follows from it: whether an address is usable, and which networks
-//! are unplugged.
+//! A snapshot of the host's network interfaces and addresses, and what follows from it: whether an
+//! address is usable, and which networks are unplugged.
 //!
 //! This module makes no system calls; `follow` reads the snapshot from the kernel.
 
@@ -53,7 +53,8 @@ pub struct Address {
     pub ip: IpAddr,
     /// The length of the network prefix.
     pub prefix_len: u8,
-    /// IPv6 duplicate address detection is in progress or has found a duplicate; the address can't be bound.
+    /// IPv6 duplicate address detection is in progress or has found a duplicate; the address can't
+    /// be bound.
     pub tentative: bool,
     /// IPv6 has found another host with the address.
     pub duplicate: bool,
@@ -153,15 +154,17 @@ impl Interfaces {
         usable.map(|address| address.ip).collect()
     }
 
-    /// Returns the names and networks of interfaces that are down or unplugged, except networks that another interface reaches.
-    /// Format of the node attribute [`UNPLUGGED`](ringwright_node::unstable::manager::UNPLUGGED): `eth1 10.0.0.2/24`.
+    /// Returns the names and networks of interfaces that are down or unplugged, except networks
+    /// that another interface reaches. Format of the node attribute
+    /// [`UNPLUGGED`](ringwright_node::unstable::manager::UNPLUGGED): `eth1 10.0.0.2/24`.
     #[must_use]
     pub fn unplugged(&self) -> String {
         let is_broken = |address: &&Address| {
             let link = self.links.get(&address.link);
             link.is_none_or(|link| link.carrier == Carrier::Lost)
         };
-        // Floating addresses are left out, because the network of such an address moves to another host with it.
+        // Floating addresses are left out, because the network of such an address moves to another
+        // host with it.
         let own = self.addresses.iter().filter(|a| a.protocol != PROTOCOL);
         let (broken, others): (Vec<&Address>, Vec<_>) = own.partition(is_broken);
         let is_lost = |address: &&&Address| {
@@ -194,7 +197,8 @@ impl Interfaces {
             .unwrap_or(AddressState::Missing)
     }
 
-    /// Returns true if the entry `address` makes `ip` an address of this host. On the loopback interface, that holds for its whole network.
+    /// Returns true if the entry `address` makes `ip` an address of this host. On the loopback
+    /// interface, that holds for its whole network.
     fn covers(&self, address: &Address, ip: IpAddr) -> bool {
         let loopback = self
             .links

@@ -1,8 +1,10 @@
 //! The adapter to Linux's netlink and nftables (feature `netlink`). The daemon uses it, and so do
 //! the floating addresses of `ringwright`.
 //!
-//! - [`follow()`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node whether its own address can be bound.
-//! - [`address`] adds floating IP addresses and announces them on the network. The kernel silences an address when its lease expires.
+//! - [`follow()`] keeps a table of the host's [`Interfaces`] up to date. [`watch`] tells a node
+//!   whether its own address can be bound.
+//! - [`address`] adds floating IP addresses and announces them on the network. The kernel silences
+//!   an address when its lease expires.
 //! - [`publish_unplugged`] moves floating addresses away from interfaces without a carrier.
 //! - [`Privileges`] tells whether this process may manage addresses.
 

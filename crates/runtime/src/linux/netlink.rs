@@ -1,7 +1,8 @@
-//! Blocking rtnetlink requests, with which `follow` and `address` read and change interfaces, addresses and routes.
+//! Blocking rtnetlink requests, with which `follow` and `address` read and change interfaces,
+//! addresses and routes.
 //!
-//! The kernel processes a request during the call that sends it. So a caller that reads the clock just before the call knows from when an
-//! address's lifetime counts.
+//! The kernel processes a request during the call that sends it. So a caller that reads the clock
+//! just before the call knows from when an address's lifetime counts.
 
 use std::cell::Cell;
 use std::io;
@@ -13,8 +14,8 @@ use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::sys::{Socket, SocketAddr, protocols::NETLINK_ROUTE};
 
 thread_local! {
-    /// The socket of this thread's last request. It is kept open, so that addresses can still be renewed when the process has run out of
-    /// file descriptors.
+    /// The socket of this thread's last request. It is kept open, so that addresses can still be
+    /// renewed when the process has run out of file descriptors.
     static IDLE: Cell<Option<Socket>> = const { Cell::new(None) };
 }
 
@@ -72,7 +73,8 @@ fn request(
                 NetlinkPayload::Error(_) | NetlinkPayload::Done(_) => Ok(()),
                 _ => continue,
             };
-            // The socket is only reused after the final answer. Otherwise the next request would get the remaining answers.
+            // The socket is only reused after the final answer. Otherwise the next request would
+            // get the remaining answers.
             IDLE.set(Some(socket));
             return result;
         }

@@ -1,7 +1,8 @@
 //! A small client for the kernel's packet filter, `nf_tables` (`linux/netfilter/nf_tables.h`).
 //!
-//! The modules in `address` describe their rules as lists of [`Expression`]s. This module encodes tables, sets and rules as netlink
-//! messages, and sends them in a [`Batch`], which the kernel applies atomically.
+//! The modules in `address` describe their rules as lists of [`Expression`]s. This module encodes
+//! tables, sets and rules as netlink messages, and sends them in a [`Batch`], which the kernel
+//! applies atomically.
 
 use std::cell::Cell;
 use std::io;
@@ -33,7 +34,8 @@ pub(crate) enum Family {
 /// A chain of rules, by the packets that it sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Chain {
-    /// Sees packets as they arrive, also those that the host will forward, before connection tracking and any translation.
+    /// Sees packets as they arrive, also those that the host will forward, before connection
+    /// tracking and any translation.
     In,
     /// Like `In`, but after connection tracking.
     Tracked,
@@ -120,11 +122,13 @@ pub(crate) enum Expression<'a> {
     PacketType,
     /// Loads the index of the interface on which the packet arrived, in the host's byte order.
     InterfaceIndex,
-    /// Adds the name of the packet's interface in this chain to a loaded address of this many bytes.
+    /// Adds the name of the packet's interface in this chain to a loaded address of this many
+    /// bytes.
     Interface(Chain, u32),
     /// Matches if connection tracking translates the destination of the packet's connection.
     IsRedirected,
-    /// Matches unless this host owns the destination of an arriving packet, or the source of a leaving packet.
+    /// Matches unless this host owns the destination of an arriving packet, or the source of a
+    /// leaving packet.
     IsForeign(Chain),
     /// Continues in [`Chain::Renewals`].
     Renewals,
@@ -139,8 +143,8 @@ pub(crate) enum Expression<'a> {
     },
     /// Loads the Ethernet type twice, each padded to four bytes.
     Protocols,
-    /// Loads these four bytes as a key for a set. `nft` has no syntax for a constant key, so the rule loads the packet's mark and replaces
-    /// all its bits.
+    /// Loads these four bytes as a key for a set. `nft` has no syntax for a constant key, so the
+    /// rule loads the packet's mark and replaces all its bits.
     Mark(&'a [u8; 4]),
     /// Loads these bytes, to be written.
     Constant(&'a [u8]),
@@ -169,7 +173,8 @@ pub(crate) enum Expression<'a> {
 
 /// The register that expressions load and test (`NFT_REG_1`).
 const REGISTER: u32 = 1;
-/// The first four bytes of [`REGISTER`] as a register of their own (`NFT_REG32_00`). The next numbers stand for the following bytes.
+/// The first four bytes of [`REGISTER`] as a register of their own (`NFT_REG32_00`). The next
+/// numbers stand for the following bytes.
 const REGISTER_PART_1: u32 = 8;
 
 /// Facts about a packet (`NFT_META_*`).
@@ -331,7 +336,8 @@ impl Attribute {
         Self::expression("bitwise", &[from, to, len, mask, xor])
     }
 
-    /// An expression that matches if the loaded value equals these bytes, or if it differs from them.
+    /// An expression that matches if the loaded value equals these bytes, or if it differs from
+    /// them.
     fn compare(is_equal: bool, bytes: &[u8]) -> Self {
         let (register, operator) = (
             Self::number(1, REGISTER),
@@ -380,7 +386,8 @@ impl Attribute {
         vec![Self::text(1, name)]
     }
 
-    /// A set with individual timeouts. Rules can add elements to a set of marks or of plain addresses, or renew them.
+    /// A set with individual timeouts. Rules can add elements to a set of marks or of plain
+    /// addresses, or renew them.
     pub(crate) fn set(table: &str, name: &str, key: Key) -> Vec<Self> {
         // The number of the type as which `nft` shows the keys, and their length in bytes.
         let (kind, len) = match key {
@@ -427,8 +434,9 @@ impl Attribute {
 
     /// An element of a set, which expires after `time`.
     pub(crate) fn element(table: &str, set: &str, key: &[u8], time: Option<Duration>) -> Vec<Self> {
-        /// The timeout that a listing shows beside the time that is left. A rule may give the element more time than it had at first,
-        /// and the kernel refuses to load a listing in which more time is left than the timeout.
+        /// The timeout that a listing shows beside the time that is left. A rule may give the
+        /// element more time than it had at first, and the kernel refuses to load a listing in
+        /// which more time is left than the timeout.
         const TIMEOUT: Duration = Duration::from_hours(24);
         let mut element = vec![Self::value(1, key)];
         if let Some(time) = time {
@@ -516,7 +524,8 @@ impl Batch {
         self.0.extend(body);
     }
 
-    /// Sends the batch, which blocks while another program changes the packet filter. On error, returns the kernel's first error, and nothing was changed.
+    /// Sends the batch, which blocks while another program changes the packet filter. On error,
+    /// returns the kernel's first error, and nothing was changed.
     pub(crate) fn send(mut self) -> io::Result<()> {
         self.message(BATCH_END, 0, 0, SUBSYSTEM, &[]);
         match self.ask()? {
@@ -543,15 +552,17 @@ impl Batch {
                 Err(error) => return Err(error),
             }
         }
-        // Not reached after an error: the socket isn't reused, because late answers could be mistaken for others.
+        // Not reached after an error: the socket isn't reused, because late answers could be
+        // mistaken for others.
         SOCKET.set(Some(socket));
         Ok(first)
     }
 }
 
 thread_local! {
-    /// Each thread has its own socket, so that a query doesn't wait for another thread's batch. The socket is kept open, because the
-    /// kernel waits for all CPUs before it closes one, 10 to 25 ms.
+    /// Each thread has its own socket, so that a query doesn't wait for another thread's batch. The
+    /// socket is kept open, because the kernel waits for all CPUs before it closes one, 10 to
+    /// 25 ms.
     static SOCKET: Cell<Option<Socket>> = const { Cell::new(None) };
 }
 
@@ -563,8 +574,8 @@ fn connected() -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Returns the remaining time of a set's element, as built by [`Attribute::element`]; `None` if the element or the set doesn't
-/// exist.
+/// Returns the remaining time of a set's element, as built by [`Attribute::element`]; `None` if the
+/// element or the set doesn't exist.
 pub(crate) fn remaining_time(
     family: Family,
     element: &[Attribute],
@@ -589,7 +600,8 @@ pub(crate) fn exists(family: Family, element: &[Attribute]) -> io::Result<bool> 
     Ok(get(family, element)?.is_some())
 }
 
-/// Returns the kernel's description of a set's element, or `None` if the element or the set doesn't exist.
+/// Returns the kernel's description of a set's element, or `None` if the element or the set doesn't
+/// exist.
 fn get(family: Family, element: &[Attribute]) -> io::Result<Option<Vec<u8>>> {
     let mut request = Batch(Vec::new());
     request.message(SUBSYSTEM << 8 | GET_ELEMENT, 0, family as u8, 0, element);

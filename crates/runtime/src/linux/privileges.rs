@@ -1,6 +1,7 @@
 //! Checks whether this process has the capabilities that floating addresses need.
 //!
-//! A program can then report a missing capability when it starts, and not only at the first failover.
+//! A program can then report a missing capability when it starts, and not only at the first
+//! failover.
 
 use std::{fmt, io};
 

@@ -1,7 +1,7 @@
 //! Tells the cluster which of this host's network interfaces are down or unplugged.
 //!
-//! The list is published as a node attribute. The resource manager then moves floating addresses away from these interfaces, even if the
-//! ring still works over another one.
+//! The list is published as a node attribute. The resource manager then moves floating addresses
+//! away from these interfaces, even if the ring still works over another one.
 
 use std::time::Duration;
 
@@ -14,8 +14,8 @@ use tracing::{info, warn};
 use super::Interfaces;
 use crate::NodeHandle;
 
-/// The time for which a change must last before it is published. It is also the time between attempts while the cluster can't accept
-/// changes.
+/// The time for which a change must last before it is published. It is also the time between
+/// attempts while the cluster can't accept changes.
 const DEBOUNCE: Duration = Duration::from_secs(2);
 
 async fn is_quorate(node: &NodeHandle) -> bool {
@@ -23,9 +23,11 @@ async fn is_quorate(node: &NodeHandle) -> bool {
     quorate.await.unwrap_or(false)
 }
 
-/// Waits until an interruption has lasted longer than the ring tolerates, and the token has made a full rotation since.
+/// Waits until an interruption has lasted longer than the ring tolerates, and the token has made a
+/// full rotation since.
 ///
-/// Without that rotation, a report could be queued while the ring is down, and would move services after the interface has come back.
+/// Without that rotation, a report could be queued while the ring is down, and would move services
+/// after the interface has come back.
 async fn wait_until_lasting(node: &NodeHandle) {
     let pause = node.query(|node| node.engine().ring().timing().pause_survived());
     sleep(DEBOUNCE.max(pause.await.unwrap_or_default())).await;
@@ -39,8 +41,8 @@ async fn wait_until_lasting(node: &NodeHandle) {
     let _ = rotated.await;
 }
 
-/// Clears the failed starts of floating addresses on this node. They may have failed because of the interface, and would ban the node for
-/// good.
+/// Clears the failed starts of floating addresses on this node. They may have failed because of the
+/// interface, and would ban the node for good.
 async fn forget_failed_starts(node: &NodeHandle, name: &str) {
     let me = node.me();
     let failed = node.query(move |node| {
@@ -77,8 +79,9 @@ pub async fn publish_unplugged(
         let changed = if found == published {
             Some(interfaces.changed().await)
         } else if found.is_empty() && !is_refused && !is_quorate(node).await {
-            // Publish the recovery at once, while there is no quorum yet. After an outage of the whole network, services would otherwise
-            // start on the first node that publishes it, and then move again.
+            // Publish the recovery at once, while there is no quorum yet. After an outage of the
+            // whole network, services would otherwise start on the first node that publishes it,
+            // and then move again.
             None
         } else if found.is_empty() {
             timeout(DEBOUNCE, interfaces.changed()).await.ok()

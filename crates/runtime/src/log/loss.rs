@@ -1,7 +1,7 @@
 //! Notices packet loss that the ring repairs by retransmission.
 //!
-//! Such loss changes no membership, so the node reports no event for it. It still slows every message down, and often precedes a split.
-//! This module derives it from the ring's counters.
+//! Such loss changes no membership, so the node reports no event for it. It still slows every
+//! message down, and often precedes a split. This module derives it from the ring's counters.
 
 use std::fmt;
 use std::time::Duration;
@@ -9,11 +9,12 @@ use std::time::Duration;
 use ringwright_totem::ring::Stats;
 use tokio::time::Instant;
 
-/// The shortest and the longest period over which rotations are counted. The token of an idle ring rotates slowly, so it can take a while
-/// until [`DISTURBED_MIN`] is reached.
+/// The shortest and the longest period over which rotations are counted. The token of an idle ring
+/// rotates slowly, so it can take a while until [`DISTURBED_MIN`] is reached.
 const PERIOD: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(1));
 
-/// The number of disturbed rotations in a period from which loss is reported. A host that stalls once disturbs only one rotation.
+/// The number of disturbed rotations in a period from which loss is reported. A host that stalls
+/// once disturbs only one rotation.
 const DISTURBED_MIN: u64 = 4;
 
 /// The percentage of disturbed rotations from which loss is reported.
@@ -61,21 +62,24 @@ pub(super) struct LossMeter {
 }
 
 impl LossMeter {
-    /// Reads the ring's counters. Returns the rotations of a period in which too many were disturbed.
+    /// Reads the ring's counters. Returns the rotations of a period in which too many were
+    /// disturbed.
     pub(super) fn measure(&mut self, now: Instant, stats: &Stats) -> Option<Rotations> {
         if stats.orf_token_tx == self.forwarded {
             return None;
         }
         self.rotations.all += stats.orf_token_tx - self.forwarded;
         self.forwarded = stats.orf_token_tx;
-        // A token that was received but not forwarded is a duplicate: the previous node sent it again, because it didn't come back in time.
-        // That happens wherever in the ring the token was lost, so these counters don't show which link is at fault.
+        // A token that was received but not forwarded is a duplicate: the previous node sent it
+        // again, because it didn't come back in time. That happens wherever in the ring the token
+        // was lost, so these counters don't show which link is at fault.
         let duplicates = stats
             .orf_token_rx
             .saturating_sub(stats.orf_token_tx)
             .saturating_sub(self.duplicates);
         self.duplicates += duplicates;
-        // Between distant hosts, the token is always sent again before it can be back, and about equally often in each rotation.
+        // Between distant hosts, the token is always sent again before it can be back, and about
+        // equally often in each rotation.
         let before = std::mem::replace(&mut self.last_duplicates, duplicates);
         let has_resent = std::mem::replace(&mut self.resent, stats.mcast_retx) < stats.mcast_retx;
         self.rotations.disturbed += u64::from(duplicates > before * 2 || has_resent);
@@ -99,7 +103,8 @@ impl LossMeter {
 mod tests {
     use super::*;
 
-    /// Rotates a token five times a second for a minute, and returns the reports. `duplicates` gives the duplicates in each rotation.
+    /// Rotates a token five times a second for a minute, and returns the reports. `duplicates`
+    /// gives the duplicates in each rotation.
     fn reports(duplicates: impl Fn(u64) -> u64) -> Vec<Rotations> {
         let (mut meter, mut stats) = (LossMeter::default(), Stats::default());
         let (start, mut reports) = (Instant::now(), Vec::new());

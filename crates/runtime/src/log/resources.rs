@@ -1,4 +1,5 @@
-//! Chooses the log level and the rate limit for each event of the resource manager. The module `log` writes the lines.
+//! Chooses the log level and the rate limit for each event of the resource manager. The module
+//! `log` writes the lines.
 
 use ringwright_node::unstable::manager::Event;
 use tracing::Level;

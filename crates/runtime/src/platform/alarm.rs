@@ -1,5 +1,5 @@
-//! The timer that wakes a node's event loop at the node's next deadline. A [`Transport`](crate::Transport) chooses between tokio's timer
-//! and a kernel timer.
+//! The timer that wakes a node's event loop at the node's next deadline. A
+//! [`Transport`](crate::Transport) chooses between tokio's timer and a kernel timer.
 
 use std::future::pending;
 use std::pin::Pin;
@@ -11,7 +11,8 @@ use super::{Variant, linux::Timer};
 
 /// Wakes a loop at its node's next deadline.
 ///
-/// By default this uses tokio's timers, which follow tokio's clock even when a test or simulation moves it.
+/// By default this uses tokio's timers, which follow tokio's clock even when a test or simulation
+/// moves it.
 #[derive(Debug, Default)]
 pub struct Alarm {
     /// A timerfd; `None` if tokio's timers are used.
@@ -22,8 +23,9 @@ pub struct Alarm {
 }
 
 impl Alarm {
-    /// Creates an alarm that uses a kernel timer if there is one, for a loop on the real clock. A kernel timer wakes the process once per
-    /// deadline, whereas tokio's timer wheel wakes it several times on the way.
+    /// Creates an alarm that uses a kernel timer if there is one, for a loop on the real clock. A
+    /// kernel timer wakes the process once per deadline, whereas tokio's timer wheel wakes it
+    /// several times on the way.
     #[must_use]
     pub fn kernel() -> Self {
         Self {

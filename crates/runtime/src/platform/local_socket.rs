@@ -1,4 +1,5 @@
-//! Sockets in the file system, which only root and this process's user may use. tokio has none on Windows.
+//! Sockets in the file system, which only root and this process's user may use. tokio has none on
+//! Windows.
 
 use std::io;
 use std::path::Path;
@@ -7,7 +8,8 @@ cfg_select! {
     unix => {
         pub use tokio::net::{UnixListener as Listener, UnixStream as Stream};
 
-        /// Binds a socket, replacing an existing socket. The caller must ensure that no other process is listening.
+        /// Binds a socket, replacing an existing socket. The caller must ensure that no other
+        /// process is listening.
         pub fn listen(path: &Path) -> io::Result<Listener> {
             use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 
@@ -27,7 +29,8 @@ cfg_select! {
             uid == 0 || uid == nix::unistd::geteuid().as_raw()
         }
 
-        /// Waits for a [trusted](is_trusted) client. Other users may have connected before the socket got its mode, and are disconnected.
+        /// Waits for a [trusted](is_trusted) client. Other users may have connected before the
+        /// socket got its mode, and are disconnected.
         pub async fn accept_trusted(listener: &Listener) -> io::Result<Stream> {
             loop {
                 let (stream, _) = listener.accept().await?;

@@ -1,9 +1,12 @@
-//! Everything that differs between operating systems: sockets, timers, files, clocks and randomness. No other module of this crate asks
-//! which system it runs on. A simulation replaces all of this; see [`host`](crate::host).
+//! Everything that differs between operating systems: sockets, timers, files, clocks and
+//! randomness. No other module of this crate asks which system it runs on. A simulation replaces
+//! all of this; see [`host`](crate::host).
 //!
-//! Sockets and timers have two variants. The *portable* variant uses only what every system has. The *Linux* variant is faster: it moves
-//! several datagrams with each system call, reads ICMP errors, and uses kernel timers. Linux builds contain both, so that the portable
-//! code is always compiled and can be tested there: the environment variable `RINGWRIGHT_PLATFORM=portable` selects it.
+//! Sockets and timers have two variants. The *portable* variant uses only what every system has.
+//! The *Linux* variant is faster: it moves several datagrams with each system call, reads ICMP
+//! errors, and uses kernel timers. Linux builds contain both, so that the portable code is always
+//! compiled and can be tested there: the environment variable `RINGWRIGHT_PLATFORM=portable`
+//! selects it.
 
 mod alarm;
 #[cfg(target_os = "linux")]
@@ -50,7 +53,8 @@ impl Variant {
         _ => Self::Portable,
     };
 
-    /// Returns the variant that this process uses. Fails if the environment names an unknown variant.
+    /// Returns the variant that this process uses. Fails if the environment names an unknown
+    /// variant.
     fn selected() -> io::Result<Self> {
         match std::env::var_os(VARIABLE).filter(|name| !name.is_empty()) {
             None => Ok(Self::FASTEST),
@@ -73,7 +77,8 @@ pub(crate) struct Access {
     pub(crate) foreign_owner: Option<u32>,
     /// True if every user may write to it.
     pub(crate) is_world_writable: bool,
-    /// True if a group may write to it that is neither root's group nor this process's primary group.
+    /// True if a group may write to it that is neither root's group nor this process's primary
+    /// group.
     pub(crate) is_writable_by_foreign_group: bool,
     /// True for a directory such as `/tmp`, in which users can't replace each other's files.
     pub(crate) is_sticky: bool,
@@ -84,8 +89,8 @@ pub fn fill_random(buffer: &mut [u8]) -> io::Result<()> {
     Ok(getrandom::fill(buffer)?)
 }
 
-/// Reads a clock that all processes of this machine share, so that it doesn't begin again when this process restarts.
-/// Like a node's clock, it goes on while the machine is suspended.
+/// Reads a clock that all processes of this machine share, so that it doesn't begin again when this
+/// process restarts. Like a node's clock, it goes on while the machine is suspended.
 pub(crate) fn machine_time() -> io::Result<Duration> {
     match Variant::selected()? {
         Variant::Portable => UNIX_EPOCH.elapsed().map_err(io::Error::other),

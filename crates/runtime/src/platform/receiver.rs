@@ -1,5 +1,5 @@
-//! The receive buffers of a real socket. On Linux, one system call fills several of them, each with datagrams that the kernel may have
-//! coalesced (GRO).
+//! The receive buffers of a real socket. On Linux, one system call fills several of them, each with
+//! datagrams that the kernel may have coalesced (GRO).
 
 use std::io;
 use std::net::SocketAddr;
@@ -14,8 +14,8 @@ const SLOT: usize = DATAGRAM_MAX + 1;
 
 /// Receive buffers.
 ///
-/// Every slot must have space for the longest datagram. The same slots are therefore reused for each call, and the received datagrams,
-/// which are usually short, must be copied out of them.
+/// Every slot must have space for the longest datagram. The same slots are therefore reused for
+/// each call, and the received datagrams, which are usually short, must be copied out of them.
 #[derive(Debug)]
 pub(crate) struct Receiver {
     /// The memory of all slots.
@@ -26,8 +26,8 @@ pub(crate) struct Receiver {
 }
 
 impl Receiver {
-    /// Maximum number of slots filled by one system call. Each holds one datagram, or several from one sender that the kernel has
-    /// coalesced.
+    /// Maximum number of slots filled by one system call. Each holds one datagram, or several from
+    /// one sender that the kernel has coalesced.
     pub(super) const SLOTS_MAX: usize = 16;
 
     pub(super) fn new(slots: usize) -> Self {
@@ -49,8 +49,8 @@ impl Receiver {
         Ok(())
     }
 
-    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for a datagram that is too long. Returns true if no
-    /// more are pending.
+    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for a
+    /// datagram that is too long. Returns true if no more are pending.
     #[cfg(target_os = "linux")]
     pub(super) fn receive_batch(
         &mut self,
@@ -76,8 +76,9 @@ impl Receiver {
                 }
             }
         }
-        // An unused slot only shows that the socket is empty if the system fills as many slots as it can. An emulation of Linux may return
-        // one datagram for each call, and there only `WouldBlock` shows it.
+        // An unused slot only shows that the socket is empty if the system fills as many slots as
+        // it can. An emulation of Linux may return one datagram for each call, and there only
+        // `WouldBlock` shows it.
         self.has_seen_batch |= filled > 1;
         Ok(self.has_seen_batch && filled < count)
     }

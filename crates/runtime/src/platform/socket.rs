@@ -26,7 +26,8 @@ pub fn unbound(address: IpAddr) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Returns true if a call's error may be an ICMP error about another datagram: the call is then retried, and the socket is fine.
+/// Returns true if a call's error may be an ICMP error about another datagram: the call is then
+/// retried, and the socket is fine.
 pub(crate) fn is_report(error: &io::Error) -> bool {
     error
         .raw_os_error()
@@ -38,13 +39,16 @@ pub(crate) fn is_too_long(error: &io::Error) -> bool {
     error.raw_os_error() == Some(TOO_LONG)
 }
 
-/// Asks the system not to fragment a socket's datagrams. quinn-udp knows the socket option of each system.
+/// Asks the system not to fragment a socket's datagrams. quinn-udp knows the socket option of each
+/// system.
 fn forbid_fragments(socket: &Socket) {
-    // If the system refuses, as wine 8 does, knet finds a larger MTU than the path has. Long messages then travel as IP fragments.
+    // If the system refuses, as wine 8 does, knet finds a larger MTU than the path has. Long
+    // messages then travel as IP fragments.
     if let Err(error) = UdpSocketState::new(socket.into()) {
         tracing::warn!("the socket's datagrams may be fragmented: {error}");
     }
-    // On Linux, quinn-udp also lets the kernel join received datagrams, which a plain receive can't split again.
+    // On Linux, quinn-udp also lets the kernel join received datagrams, which a plain receive can't
+    // split again.
     #[cfg(target_os = "linux")]
     linux::set_receive_offload(socket, false);
 }
@@ -67,7 +71,8 @@ enum Registered {
 }
 
 impl KernelSocket {
-    /// Configures a bound socket. If `is_unfragmented` is true, the network must not fragment its datagrams.
+    /// Configures a bound socket. If `is_unfragmented` is true, the network must not fragment its
+    /// datagrams.
     pub(crate) fn new(socket: Socket, is_unfragmented: bool) -> io::Result<Self> {
         socket.set_nonblocking(true)?;
         for set_size in [Socket::set_recv_buffer_size, Socket::set_send_buffer_size] {
@@ -106,7 +111,8 @@ impl KernelSocket {
         })
     }
 
-    /// Returns how many datagrams one call can send: 1 if the kernel or the interface does not support segmentation.
+    /// Returns how many datagrams one call can send: 1 if the kernel or the interface does not
+    /// support segmentation.
     pub(crate) fn segments_max(&self) -> usize {
         match &self.registered {
             Registered::Portable(_) => 1,
@@ -115,7 +121,8 @@ impl KernelSocket {
         }
     }
 
-    /// Sends up to [`Self::segments_max`] datagrams of `segment` bytes each with one call, without waiting.
+    /// Sends up to [`Self::segments_max`] datagrams of `segment` bytes each with one call, without
+    /// waiting.
     pub(crate) fn send(&self, to: SocketAddr, contents: &[u8], segment: usize) -> io::Result<()> {
         match &self.registered {
             Registered::Portable(socket) => {
@@ -130,7 +137,8 @@ impl KernelSocket {
         }
     }
 
-    /// Waits for space in the kernel's send buffer, and calls `send` until it no longer returns `WouldBlock`.
+    /// Waits for space in the kernel's send buffer, and calls `send` until it no longer returns
+    /// `WouldBlock`.
     pub(crate) async fn when_writable(&self, send: impl Fn() -> io::Result<()>) -> io::Result<()> {
         match &self.registered {
             Registered::Portable(socket) => socket.async_io(Interest::WRITABLE, send).await,
@@ -148,7 +156,8 @@ impl KernelSocket {
         }
     }
 
-    /// Returns the next report about a datagram of this socket. Only Linux says which datagram an error is about.
+    /// Returns the next report about a datagram of this socket. Only Linux says which datagram an
+    /// error is about.
     pub(crate) fn report(&self) -> Option<Report> {
         match &self.registered {
             Registered::Portable(_) => None,
@@ -157,8 +166,8 @@ impl KernelSocket {
         }
     }
 
-    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for a datagram that is too long. Returns true if no
-    /// more are pending.
+    /// Passes pending datagrams to `take`, up to one system call's worth; `None` stands for a
+    /// datagram that is too long. Returns true if no more are pending.
     pub(crate) fn receive(
         &self,
         receiver: &mut Receiver,

@@ -1,7 +1,7 @@
 //! Measures how long the machine has been suspended.
 //!
-//! On Linux and macOS, the clock of `std` and tokio stands still while the machine sleeps. The other nodes' clocks don't, so a lease must
-//! count that time too.
+//! On Linux and macOS, the clock of `std` and tokio stands still while the machine sleeps. The
+//! other nodes' clocks don't, so a lease must count that time too.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,8 +19,8 @@ pub(crate) fn time_suspended() -> Duration {
         LazyLock::new(|| (Instant::now(), continuous_time()));
     static LONGEST_NANOS: AtomicU64 = AtomicU64::new(0);
 
-    // The origins were read in the opposite order. So a delay between two readings only lowers the difference, and is never taken for a
-    // suspension.
+    // The origins were read in the opposite order. So a delay between two readings only lowers the
+    // difference, and is never taken for a suspension.
     let (awake_origin, continuous_origin) = *ORIGINS;
     let passed = continuous_time().saturating_sub(continuous_origin);
     let difference = passed.saturating_sub(awake_origin.elapsed());

@@ -12,7 +12,8 @@ use nix::unistd::{getegid, geteuid};
 
 use super::Access;
 
-/// The mode of files. Only the owner may read them, because a configuration contains the passwords of fence devices.
+/// The mode of files. Only the owner may read them, because a configuration contains the passwords
+/// of fence devices.
 const FILE_MODE: u32 = 0o600;
 /// The mode of new directories.
 const DIRECTORY_MODE: u32 = 0o750;
@@ -36,8 +37,8 @@ pub(super) const ICMP_ERRORS: &[i32] = &[
     libc::EACCES,
 ];
 
-/// Reads a clock that has the rate of [`std::time::Instant`], but keeps running while the machine is suspended. Source: each system's
-/// manual page of `clock_gettime`.
+/// Reads a clock that has the rate of [`std::time::Instant`], but keeps running while the machine
+/// is suspended. Source: each system's manual page of `clock_gettime`.
 pub(super) fn continuous_time() -> Duration {
     let clock = ClockId::from_raw(cfg_select! {
         target_vendor = "apple" => libc::CLOCK_MONOTONIC_RAW,
@@ -59,7 +60,8 @@ pub(crate) fn open_directory(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-/// Returns options that don't follow a symbolic link, and that create a file without access for other users.
+/// Returns options that don't follow a symbolic link, and that create a file without access for
+/// other users.
 pub fn private_options() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.mode(FILE_MODE).custom_flags(libc::O_NOFOLLOW);
@@ -93,14 +95,17 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
     file.read_exact_at(buffer, offset)
 }
 
-/// Returns a number that a file keeps when it is renamed, and that a copy of the file doesn't share.
+/// Returns a number that a file keeps when it is renamed, and that a copy of the file doesn't
+/// share.
 pub(crate) fn file_identity(file: &File) -> io::Result<u64> {
-    // The creation time is mixed in, because a new file may get the inode number of a file that was just removed.
+    // The creation time is mixed in, because a new file may get the inode number of a file that was
+    // just removed.
     let born = creation_time(file).unwrap_or_default();
     Ok((file.metadata()?.ino() ^ born.as_secs() << 32) ^ u64::from(born.subsec_nanos()))
 }
 
-/// Returns when a file was created, since 1970. With musl, std doesn't ask the kernel for that time.
+/// Returns when a file was created, since 1970. With musl, std doesn't ask the kernel for that
+/// time.
 #[cfg(all(target_os = "linux", target_env = "musl"))]
 fn creation_time(file: &File) -> Option<Duration> {
     use rustix::fs::{AtFlags, StatxFlags, statx};

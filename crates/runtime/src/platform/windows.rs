@@ -1,6 +1,8 @@
-//! Files, clocks and error codes on Windows. The module `unix` has the same items, and says what each is for.
+//! Files, clocks and error codes on Windows. The module `unix` has the same items, and says what
+//! each is for.
 //!
-//! Files inherit the access control list of their directory, which this module neither reads nor changes.
+//! Files inherit the access control list of their directory, which this module neither reads nor
+//! changes.
 
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io;
@@ -20,11 +22,12 @@ const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;
 pub(crate) const BINDS_MULTICAST: bool = false;
 /// `WSAEMSGSIZE`.
 pub(super) const TOO_LONG: i32 = 10040;
-/// `WSAENETRESET` reports an expired time to live, and `WSAECONNRESET` a closed port. Both also occur on sockets that aren't connected.
+/// `WSAENETRESET` reports an expired time to live, and `WSAECONNRESET` a closed port. Both also
+/// occur on sockets that aren't connected.
 pub(super) const ICMP_ERRORS: &[i32] = &[10052, 10054];
 
-/// `Instant` reads the performance counter, which already includes standby and hibernation (Microsoft, "Acquiring high-resolution time
-/// stamps").
+/// `Instant` reads the performance counter, which already includes standby and hibernation
+/// (Microsoft, "Acquiring high-resolution time stamps").
 #[expect(
     clippy::disallowed_methods,
     reason = "this is the machine's real clock"
@@ -46,7 +49,8 @@ pub(crate) fn open_directory(path: &Path) -> io::Result<File> {
         .open(path)
 }
 
-/// Returns the default options, because a file on Windows inherits the access rights of its directory.
+/// Returns the default options, because a file on Windows inherits the access rights of its
+/// directory.
 pub fn private_options() -> OpenOptions {
     OpenOptions::new()
 }
@@ -82,7 +86,8 @@ pub(crate) fn read_exact_at(file: &File, buffer: &mut [u8], offset: u64) -> io::
     Ok(())
 }
 
-/// The creation time is left out, because a file that replaces another file may inherit that file's creation time ("tunneling").
+/// The creation time is left out, because a file that replaces another file may inherit that file's
+/// creation time ("tunneling").
 pub(crate) fn file_identity(file: &File) -> io::Result<u64> {
     Ok(information(file)?.file_index())
 }

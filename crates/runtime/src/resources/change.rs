@@ -1,4 +1,5 @@
-//! The methods of [`NodeHandle`] for its resource manager: changing the resource configuration, and reading resource events.
+//! The methods of [`NodeHandle`] for its resource manager: changing the resource configuration, and
+//! reading resource events.
 
 use ringwright_node::unstable::manager::{Change, CibVersion, Event};
 use tokio::sync::oneshot;
@@ -18,12 +19,13 @@ impl NodeHandle {
         self.feed.selected_events(pick)
     }
 
-    /// Changes the shared configuration, and waits until every member has stored it. Returns the new version.
+    /// Changes the shared configuration, and waits until every member has stored it. Returns the
+    /// new version.
     ///
     /// # Errors
     ///
-    /// [`RequestError::Change`] with the manager's reason; [`RequestError::NotStarted`] before the node has started;
-    /// [`RequestError::Ended`] if the node has ended.
+    /// [`RequestError::Change`] with the manager's reason; [`RequestError::NotStarted`] before the
+    /// node has started; [`RequestError::Ended`] if the node has ended.
     pub async fn change(&self, change: Change) -> Result<CibVersion, RequestError> {
         let (reply, answer) = oneshot::channel();
         match self.request(Control::Change(change, reply), answer).await? {

@@ -1,5 +1,5 @@
-//! Runs each request of the resource manager as a task on the [`Executor`], so that the event loop never waits for an agent. The tasks'
-//! results become the manager's inputs.
+//! Runs each request of the resource manager as a task on the [`Executor`], so that the event loop
+//! never waits for an agent. The tasks' results become the manager's inputs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -82,8 +82,8 @@ impl<E: Executor> Jobs<E> {
         let executor = Arc::clone(&self.executor);
         let at = clock.at(until);
         self.spawn(async move {
-            // The lease has already ended, so the kernel has released the resource or is about to. The executor is never asked for a time
-            // in the past.
+            // The lease has already ended, so the kernel has released the resource or is about to.
+            // The executor is never asked for a time in the past.
             let renewal = if at <= Instant::now() {
                 Renewal::TooLate
             } else {
@@ -138,7 +138,8 @@ impl<E: Executor> Jobs<E> {
             .set_watchdog(lease.map(|lease| lease.map(|at| clock.at(at))));
     }
 
-    /// Runs a notification to the executor after all earlier notifications have ended, so that the later of two changes wins.
+    /// Runs a notification to the executor after all earlier notifications have ended, so that the
+    /// later of two changes wins.
     fn notify(&mut self, job: impl Future<Output = ()> + Send + 'static) {
         let (running, ended) = oneshot::channel();
         let last = self.last_notification.replace(ended);
@@ -172,7 +173,8 @@ impl<E: Executor> Jobs<E> {
                     }
                     return input;
                 }
-                // The task had no answer, was cancelled, or has panicked. The manager times out an action whose answer is missing.
+                // The task had no answer, was cancelled, or has panicked. The manager times out an
+                // action whose answer is missing.
                 Some(Ok(None) | Err(_)) => {}
                 None => return std::future::pending().await,
             }

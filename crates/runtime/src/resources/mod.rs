@@ -1,7 +1,7 @@
 //! Connects the sans-IO resource manager to the event loop (feature `resources`).
 //!
-//! The manager's outputs become tasks on the program's [`Executor`], or writes to the [`Store`](crate::Store). Their results are fed back to the manager
-//! as inputs.
+//! The manager's outputs become tasks on the program's [`Executor`], or writes to the
+//! [`Store`](crate::Store). Their results are fed back to the manager as inputs.
 
 mod change;
 mod executor;

@@ -1,4 +1,5 @@
-//! Saves the resource configuration to the [`Store`](crate::Store) while the event loop keeps running, and retries after an error.
+//! Saves the resource configuration to the [`Store`](crate::Store) while the event loop keeps
+//! running, and retries after an error.
 
 use std::future::pending;
 use std::io;
@@ -21,7 +22,8 @@ pub(crate) struct ConfigSaver {
     saving: Option<(StoredCib, SaveAttempt)>,
     /// The configuration to save next.
     next: Option<StoredCib>,
-    /// After a failure: the time of the next attempt, and the pause to use if that attempt fails too.
+    /// After a failure: the time of the next attempt, and the pause to use if that attempt fails
+    /// too.
     retry: Option<(Instant, Duration)>,
 }
 
@@ -31,8 +33,8 @@ impl ConfigSaver {
         self.next = Some(config);
     }
 
-    /// Saves pending configurations, and returns the node's input when one is saved; pending while there is nothing to save. Cancel
-    /// safe.
+    /// Saves pending configurations, and returns the node's input when one is saved; pending while
+    /// there is nothing to save. Cancel safe.
     pub(crate) async fn next_saved(&mut self, store: &SharedStore) -> Input {
         loop {
             let Some((_, saving)) = &mut self.saving else {
@@ -58,8 +60,9 @@ impl ConfigSaver {
         if let Some((at, _)) = self.retry {
             sleep_until(at).await;
         }
-        // This must not wait in the lock's queue. While the loop saves the ring's state, it doesn't poll this future, which would then
-        // block the lock for ever. The loop calls this again after each such save.
+        // This must not wait in the lock's queue. While the loop saves the ring's state, it doesn't
+        // poll this future, which would then block the lock for ever. The loop calls this again
+        // after each such save.
         let Ok(mut store) = store.try_lock() else {
             return pending().await;
         };

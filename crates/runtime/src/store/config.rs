@@ -1,5 +1,6 @@
-//! The files in which [`FileStore`](super::FileStore) keeps the resource configuration. The current file is replaced atomically, and the
-//! previous version is kept in case the current file is damaged.
+//! The files in which [`FileStore`](super::FileStore) keeps the resource configuration. The current
+//! file is replaced atomically, and the previous version is kept in case the current file is
+//! damaged.
 
 use std::path::Path;
 use std::{fs, io};
@@ -14,7 +15,8 @@ use crate::private_files;
 pub(super) const CURRENT: &str = "cib.xml";
 /// The file with the configuration before the last change.
 pub(super) const PREVIOUS: &str = "cib.previous.xml";
-/// The file with another cluster's configuration, which this node had before it joined this cluster.
+/// The file with another cluster's configuration, which this node had before it joined this
+/// cluster.
 const FOREIGN: &str = "cib.foreign.xml";
 
 /// Loads the current configuration; if it is damaged, renames it and loads the previous one.
@@ -32,7 +34,8 @@ pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
                 }
                 return Ok(Some(config));
             }
-            // The digest is right, so this is no damage, and the other nodes' copies would be set aside as well.
+            // The digest is right, so this is no damage, and the other nodes' copies would be set
+            // aside as well.
             Err(why @ (DamagedCib::Format(_) | DamagedCib::Cib(_))) => {
                 let text = format!(
                     "{}: {why}. Nothing was changed: use the release that has written it",
@@ -53,7 +56,8 @@ pub(super) fn load(directory: &Path) -> io::Result<Option<StoredCib>> {
     Ok(None)
 }
 
-/// Removes other users' access to configurations that were put there by hand: they contain the passwords of fence devices.
+/// Removes other users' access to configurations that were put there by hand: they contain the
+/// passwords of fence devices.
 pub(super) fn restrict(directory: &Path) {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let ours = entries.filter(|entry| entry.file_name().to_string_lossy().starts_with("cib."));
@@ -64,8 +68,8 @@ pub(super) fn restrict(directory: &Path) {
     }
 }
 
-/// Saves a configuration as the current one, and keeps the old file as the previous one. If the old file belongs to another cluster, a
-/// further copy is kept permanently.
+/// Saves a configuration as the current one, and keeps the old file as the previous one. If the old
+/// file belongs to another cluster, a further copy is kept permanently.
 pub(super) fn save(directory: &Path, config: &StoredCib) -> io::Result<()> {
     let current = directory.join(CURRENT);
     let text = files::read(&current)?.unwrap_or_default();
@@ -144,7 +148,8 @@ mod tests {
                 "{length} bytes written"
             );
         }
-        // Simulate a crash after the previous configuration was replaced, but before the new one was written.
+        // Simulate a crash after the previous configuration was replaced, but before the new one
+        // was written.
         fs::hard_link(path.join(CURRENT), path.join("cib.previous.new")).unwrap();
         fs::rename(path.join("cib.previous.new"), path.join(PREVIOUS)).unwrap();
         assert_eq!(load(path).unwrap(), Some(config(1)));

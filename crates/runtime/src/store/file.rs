@@ -1,5 +1,5 @@
-//! [`FileStore`], the [`Store`] for real machines. It uses corosync's own files, so that a node can take over from corosync, and corosync
-//! can take over again.
+//! [`FileStore`], the [`Store`] for real machines. It uses corosync's own files, so that a node can
+//! take over from corosync, and corosync can take over again.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,7 +15,8 @@ use super::config;
 use super::number::NumberFile;
 use crate::{files, host};
 
-/// Stores state in corosync's files in a directory (`system.state_dir`, by default `/var/lib/corosync`):
+/// Stores state in corosync's files in a directory (`system.state_dir`, by default
+/// `/var/lib/corosync`):
 ///
 /// | file | content |
 /// |---|---|
@@ -24,9 +25,10 @@ use crate::{files, host};
 /// | `cib.previous.xml` | the previous resource configuration |
 /// | `….damaged-N…` | renamed unreadable files |
 ///
-/// Files are replaced atomically: written under a new name, synced and renamed, and then the directory is synced. corosync writes
-/// in place; this store does so only for numbers, and only if there is no space or descriptor for a new file. Only this process's user
-/// can read the files; links created by other users are not followed.
+/// Files are replaced atomically: written under a new name, synced and renamed, and then the
+/// directory is synced. corosync writes in place; this store does so only for numbers, and only if
+/// there is no space or descriptor for a new file. Only this process's user can read the files;
+/// links created by other users are not followed.
 #[derive(Clone, Debug)]
 pub struct FileStore {
     /// The directory with the files.
@@ -53,7 +55,8 @@ impl FileStore {
     /// Opens the store of node `me` in a directory, which is created if it does not exist.
     ///
     /// # Errors
-    /// Fails if the directory cannot be created. A directory that every user can write to only gets a warning in the log.
+    /// Fails if the directory cannot be created. A directory that every user can write to only gets
+    /// a warning in the log.
     pub fn open(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
         let directory = directory.into();
         files::open_directory(&directory)?;
@@ -82,11 +85,12 @@ impl FileStore {
         self
     }
 
-    /// Like [`FileStore::open`], for a program such as the daemon, which runs the stored configuration's agents as root.
+    /// Like [`FileStore::open`], for a program such as the daemon, which runs the stored
+    /// configuration's agents as root.
     ///
     /// # Errors
-    /// Also fails if a user other than root and this process's user owns the directory or a file of the store, or could replace such a
-    /// file.
+    /// Also fails if a user other than root and this process's user owns the directory or a file of
+    /// the store, or could replace such a file.
     #[cfg(feature = "resources")]
     pub fn open_protected(directory: impl Into<PathBuf>, me: NodeId) -> io::Result<Self> {
         use crate::private_files::{check_owner, open_directory};
@@ -196,7 +200,8 @@ mod tests {
     fn a_crash_while_writing_keeps_the_saved_state() {
         let directory = tempfile::tempdir().unwrap();
         saved(directory.path(), BEFORE);
-        // No matter how much of the new file was written before the crash, it had not been renamed yet.
+        // No matter how much of the new file was written before the crash, it had not been renamed
+        // yet.
         for length in 0..=8 {
             let torn = &AFTER.ring_seq.to_le_bytes()[..length];
             fs::write(directory.path().join("ringid_1.new"), torn).unwrap();
@@ -243,7 +248,8 @@ mod tests {
     #[test]
     fn a_write_error_names_the_file() {
         let directory = tempfile::tempdir().unwrap();
-        // Not every file system on Windows can remove the open files of a store that has saved something.
+        // Not every file system on Windows can remove the open files of a store that has saved
+        // something.
         let mut store = if cfg!(windows) {
             open(directory.path())
         } else {

@@ -1,4 +1,5 @@
-//! [`MemoryStore`], a [`Store`] that keeps its state only as long as the process lives. It is for tests, and for nodes without a directory.
+//! [`MemoryStore`], a [`Store`] that keeps its state only as long as the process lives. It is for
+//! tests, and for nodes without a directory.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

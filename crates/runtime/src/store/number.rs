@@ -14,7 +14,8 @@ use crate::files::{self, File, replace, set_aside};
 pub(super) struct NumberFile {
     /// The file's path.
     path: PathBuf,
-    /// The open file. It stays open, so that it can still be written in place when there is no space or descriptor for a new file.
+    /// The open file. It stays open, so that it can still be written in place when there is no
+    /// space or descriptor for a new file.
     file: Option<Arc<File>>,
 }
 
@@ -23,8 +24,8 @@ impl NumberFile {
         Self { path, file: None }
     }
 
-    /// Reads the file; `None` if it does not exist or is damaged, in which case it is renamed. corosync writes in place, so a
-    /// crash may leave a different length.
+    /// Reads the file; `None` if it does not exist or is damaged, in which case it is renamed.
+    /// corosync writes in place, so a crash may leave a different length.
     pub(super) fn load(
         &mut self,
         is_plausible: impl Fn([u8; 8]) -> bool,

@@ -1,5 +1,5 @@
-//! Joins consecutive datagrams for the same destination into *runs*, which the kernel's UDP segmentation offload (GSO) sends with one
-//! system call. All transports use it.
+//! Joins consecutive datagrams for the same destination into *runs*, which the kernel's UDP
+//! segmentation offload (GSO) sends with one system call. All transports use it.
 
 use std::net::SocketAddr;
 
@@ -9,7 +9,8 @@ use ringwright_totem::{NodeId, Target};
 /// Maximum number of bytes in a run: it is a single UDP datagram until the kernel splits it.
 const RUN_BYTES_MAX: usize = 65_000;
 
-/// Datagrams to one destination, contiguous in memory. All have the same length, except that the last may be shorter.
+/// Datagrams to one destination, contiguous in memory. All have the same length, except that the
+/// last may be shorter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run<'a, T> {
     /// The destination.
@@ -41,7 +42,8 @@ pub(crate) struct Coalescer {
 }
 
 impl Coalescer {
-    /// Takes the longest run of at most `segments_max` datagrams off the front of `datagrams`; `None` if it is empty.
+    /// Takes the longest run of at most `segments_max` datagrams off the front of `datagrams`;
+    /// `None` if it is empty.
     pub(crate) fn next_run<'a, 't: 'a, T: Copy + PartialEq>(
         &'a mut self,
         datagrams: &mut &'t [(T, Bytes)],

@@ -1,7 +1,7 @@
 //! Pings the hosts of other nodes, with ICMP or `ICMPv6` echo requests.
 //!
-//! The failure detector asks for these pings. A host that answers while its node is silent has a slow or paused process, and gets more time
-//! than a host that is dead or cut off.
+//! The failure detector asks for these pings. A host that answers while its node is silent has a
+//! slow or paused process, and gets more time than a host that is dead or cut off.
 
 use std::future::poll_fn;
 use std::hash::{BuildHasher, RandomState};
@@ -16,8 +16,8 @@ use tokio::time;
 use super::tcp_probe::TcpProbes;
 use crate::host::{self, Endpoint};
 
-/// A raw socket is closed when it receives an unrelated packet this long after the last ping, because the kernel copies all of the host's
-/// ICMP packets to it.
+/// A raw socket is closed when it receives an unrelated packet this long after the last ping,
+/// because the kernel copies all of the host's ICMP packets to it.
 const OPEN_TIME: Duration = Duration::from_secs(2);
 
 /// The ICMP types of an echo request and of its reply (RFC 792).
@@ -43,7 +43,8 @@ pub(crate) struct Echo {
 struct OpenSocket {
     /// The socket. It has tokio's type for UDP sockets, because the calls are the same.
     socket: UdpSocket,
-    /// Random data that each ping carries. An attacker who can't see the pings can't forge an answer.
+    /// Random data that each ping carries. An attacker who can't see the pings can't forge an
+    /// answer.
     cookie: Cookie,
     /// When the last ping was sent.
     last: time::Instant,
@@ -52,7 +53,8 @@ struct OpenSocket {
 type Cookie = [u8; 8];
 
 impl Echo {
-    /// Pings a host once. If this process may not ping, an attempt to connect over TCP stands in for the ping.
+    /// Pings a host once. If this process may not ping, an attempt to connect over TCP stands in
+    /// for the ping.
     pub(crate) fn ping(&mut self, own: IpAddr, host: IpAddr) {
         if let Some(machine) = host::simulated() {
             if self.simulated.is_none() {
@@ -74,8 +76,8 @@ impl Echo {
         };
         open.last = time::Instant::now();
         let request = request(own, open.cookie);
-        // Errors are ignored, so an unreachable host is treated like a host that doesn't answer. The call bypasses tokio, which wouldn't
-        // send before it has polled a new socket.
+        // Errors are ignored, so an unreachable host is treated like a host that doesn't answer.
+        // The call bypasses tokio, which wouldn't send before it has polled a new socket.
         let to = SocketAddr::new(host, 0).into();
         let _ = SockRef::from(&open.socket).send_to(&request, &to);
         self.tcp_probes.on_ping(own, host, open.last);
@@ -133,7 +135,8 @@ impl OpenSocket {
             IpAddr::V4(_) => (Domain::IPV4, Protocol::ICMPV4),
             IpAddr::V6(_) => (Domain::IPV6, Protocol::ICMPV6),
         };
-        // Users in the group range of `net.ipv4.ping_group_range` may ping without a privilege. Otherwise a raw socket is needed.
+        // Users in the group range of `net.ipv4.ping_group_range` may ping without a privilege.
+        // Otherwise a raw socket is needed.
         let plain = Socket::new(domain, Type::DGRAM, Some(protocol));
         let socket = plain.or_else(|_| Socket::new(domain, Type::RAW, Some(protocol)))?;
         socket.set_nonblocking(true)?;
@@ -166,8 +169,9 @@ fn ones_complement_sum(bytes: &[u8]) -> u16 {
     })
 }
 
-/// Returns true if a packet answers a ping with this cookie. Raw IPv4 sockets include the IP header, and so do all
-/// IPv4 sockets for pings on macOS. The header begins with the version 4, whereas a reply begins with 0.
+/// Returns true if a packet answers a ping with this cookie. Raw IPv4 sockets include the IP
+/// header, and so do all IPv4 sockets for pings on macOS. The header begins with the version 4,
+/// whereas a reply begins with 0.
 fn is_answer(from: IpAddr, cookie: Cookie, packet: &[u8]) -> bool {
     let (_, reply) = if from.is_ipv4() { TYPES_V4 } else { TYPES_V6 };
     let header = match packet.first() {

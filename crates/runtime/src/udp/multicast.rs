@@ -1,5 +1,5 @@
-//! The sockets of the transport `udp`, which sends a datagram for all nodes once, by multicast or broadcast. Like corosync, it uses three
-//! sockets.
+//! The sockets of the transport `udp`, which sends a datagram for all nodes once, by multicast or
+//! broadcast. Like corosync, it uses three sockets.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -73,8 +73,8 @@ impl Multicast {
         result
     }
 
-    /// Receives datagrams. The messages that were sent before a token are delivered before that token, or the node would ask for their
-    /// retransmission.
+    /// Receives datagrams. The messages that were sent before a token are delivered before that
+    /// token, or the node would ask for their retransmission.
     pub(super) async fn receive(&mut self, udp: &Udp, batch: &mut Batch) -> io::Result<()> {
         if self.tokens.is_empty() {
             tokio::select! {
@@ -107,8 +107,8 @@ impl Multicast {
 
     /// Returns the next address that refused a datagram. Multicast datagrams are never refused.
     pub(super) fn refused(&self) -> Option<IpAddr> {
-        // These sockets send nothing, but receive reports about an earlier process that used their port. An unread report would keep
-        // its socket ready forever.
+        // These sockets send nothing, but receive reports about an earlier process that used their
+        // port. An unread report would keep its socket ready forever.
         for port in [&self.group, &self.token] {
             while port.refused().is_some() {}
         }

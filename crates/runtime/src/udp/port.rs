@@ -1,7 +1,8 @@
 //! [`Port`], the UDP socket that all transports are built on.
 //!
-//! It sends and receives several datagrams per system call, reads the ICMP errors about sent datagrams, and counts what it drops. In a
-//! simulation, it uses the simulated machine's socket instead.
+//! It sends and receives several datagrams per system call, reads the ICMP errors about sent
+//! datagrams, and counts what it drops. In a simulation, it uses the simulated machine's socket
+//! instead.
 
 use std::future::poll_fn;
 use std::io;
@@ -23,10 +24,12 @@ use crate::{BATCH_MAX, Counters};
 /// Maximum time that a datagram waits for kernel buffer space before it is dropped.
 const SEND_TIME_LIMIT: Duration = Duration::from_millis(20);
 
-/// Maximum number of retries when a call returns an error about another datagram: the kernel reports each error once.
+/// Maximum number of retries when a call returns an error about another datagram: the kernel
+/// reports each error once.
 const REPORTS_MAX: usize = 8;
 
-/// Maximum number of calls when discarding datagrams: together they return more than the kernel's buffer holds.
+/// Maximum number of calls when discarding datagrams: together they return more than the kernel's
+/// buffer holds.
 const DRAIN_MAX: usize = 1 << 16;
 
 /// A UDP socket with its receive buffers.
@@ -36,7 +39,8 @@ pub(crate) struct Port {
     backing: Backing,
     /// Allocates the copies of received datagrams in larger blocks.
     arena: Arena,
-    /// True if datagrams must not be fragmented: those too long for the path are dropped and reported.
+    /// True if datagrams must not be fragmented: those too long for the path are dropped and
+    /// reported.
     is_unfragmented: bool,
     /// The datagrams that were dropped or not sent.
     pub(crate) counters: Counters,
@@ -82,7 +86,8 @@ impl Port {
         Self::new(bound(socket, address)?, false)
     }
 
-    /// Binds a socket for datagrams that the network must not fragment, with large kernel buffers if this process may have them.
+    /// Binds a socket for datagrams that the network must not fragment, with large kernel buffers
+    /// if this process may have them.
     pub(crate) fn bind_unfragmented(address: SocketAddr) -> io::Result<Self> {
         Self::simulated(address, true)
             .unwrap_or_else(|| Self::new(bound(unbound(address.ip())?, address)?, true))
@@ -135,13 +140,14 @@ impl Port {
         if run.contents.len() <= run.segment || whole.is_ok() {
             return self.count(to, whole);
         }
-        // The kernel fragments a datagram that is too long for the path, but does not split a run into such datagrams: send them
-        // one by one.
+        // The kernel fragments a datagram that is too long for the path, but does not split a run
+        // into such datagrams: send them one by one.
         let mut datagrams = run.contents.chunks(run.segment);
         while let Some(datagram) = datagrams.next() {
             let sent = self.try_send(to, datagram, run.segment).await;
             if let Err(error) = self.count(to, sent) {
-                // Without a route or buffer space, trying the rest would only keep the token waiting.
+                // Without a route or buffer space, trying the rest would only keep the token
+                // waiting.
                 self.counters.unsent += datagrams.len() as u64;
                 return Err(error);
             }
@@ -156,12 +162,14 @@ impl Port {
                 self.counters.unsent += 1;
                 Err(io::Error::new(error.kind(), format!("to {to}: {error}")))
             }
-            // A datagram that was too long isn't counted as an error, because knet's search for the path's MTU sends such datagrams.
+            // A datagram that was too long isn't counted as an error, because knet's search for the
+            // path's MTU sends such datagrams.
             _ => Ok(()),
         }
     }
 
-    /// Sends with one system call. It waits briefly if the buffer is full, and retries if the error is about an earlier datagram.
+    /// Sends with one system call. It waits briefly if the buffer is full, and retries if the error
+    /// is about an earlier datagram.
     async fn try_send(
         &mut self,
         to: SocketAddr,
@@ -228,8 +236,8 @@ impl Port {
         received
     }
 
-    /// Passes pending datagrams of valid frame length to `take`, up to one system call's worth, and counts those that `take`
-    /// refuses. Returns true if no more are pending.
+    /// Passes pending datagrams of valid frame length to `take`, up to one system call's worth, and
+    /// counts those that `take` refuses. Returns true if no more are pending.
     pub(crate) fn receive_in_place(
         &mut self,
         mut take: impl FnMut(&mut [u8], SocketAddr) -> bool,

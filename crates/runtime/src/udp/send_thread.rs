@@ -1,6 +1,7 @@
 //! A second thread for sending, which serves half of the nodes during a long burst.
 //!
-//! With `udpu` the kernel handles each packet once for every node, in the sender's thread. That would limit a ring to one core.
+//! With `udpu` the kernel handles each packet once for every node, in the sender's thread. That
+//! would limit a ring to one core.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::{SyncSender, sync_channel};
@@ -26,7 +27,8 @@ pub(super) struct Burst {
     pub(super) nodes: Vec<(NodeId, SocketAddr)>,
 }
 
-/// A run that the kernel didn't accept at once. The event loop sends it again, and handles the error.
+/// A run that the kernel didn't accept at once. The event loop sends it again, and handles the
+/// error.
 #[derive(Debug)]
 pub(super) struct UnsentRun {
     /// The destination.
@@ -48,8 +50,8 @@ impl UnsentRun {
 }
 
 impl Burst {
-    /// Sends without waiting, and returns the runs that weren't sent. After a failure, all later runs for that node are returned too, which
-    /// keeps their order.
+    /// Sends without waiting, and returns the runs that weren't sent. After a failure, all later
+    /// runs for that node are returned too, which keeps their order.
     fn send(self, coalescer: &mut Coalescer) -> Vec<UnsentRun> {
         let mut unsent: Vec<UnsentRun> = Vec::new();
         let mut rest = &self.datagrams[..];
@@ -72,8 +74,9 @@ impl Burst {
 
 /// The thread that helps all nodes of this process to send long bursts with transport `udpu`.
 ///
-/// It starts with the first such burst, and inherits its scheduling. A node waits for it, so a program that raises the priority of the
-/// node's thread alone should [start it](Self::get) and raise its priority too.
+/// It starts with the first such burst, and inherits its scheduling. A node waits for it, so a
+/// program that raises the priority of the node's thread alone should [start it](Self::get) and
+/// raise its priority too.
 #[derive(Debug)]
 pub struct SendThread {
     /// The thread's queue. Each burst comes with the channel for its unsent runs.
@@ -83,13 +86,15 @@ pub struct SendThread {
 }
 
 impl SendThread {
-    /// Returns the thread, and starts it if necessary. There is none if the process has only one core or can't start threads.
+    /// Returns the thread, and starts it if necessary. There is none if the process has only one
+    /// core or can't start threads.
     pub fn get() -> Option<&'static Self> {
         static THREAD: OnceLock<Option<SendThread>> = OnceLock::new();
         THREAD.get_or_init(Self::start).as_ref()
     }
 
-    /// Returns the kernel's id of the thread, as `chrt` and `renice` take it; `None` on systems other than Linux.
+    /// Returns the kernel's id of the thread, as `chrt` and `renice` take it; `None` on systems
+    /// other than Linux.
     #[must_use]
     pub fn id(&self) -> Option<u32> {
         self.id
@@ -117,7 +122,8 @@ impl SendThread {
         Some(Self { bursts, id })
     }
 
-    /// Hands a burst to the thread. Returns `None` if the thread is busy with the bursts of other nodes in this process.
+    /// Hands a burst to the thread. Returns `None` if the thread is busy with the bursts of other
+    /// nodes in this process.
     pub(super) fn send(&self, burst: Burst) -> Option<oneshot::Receiver<Vec<UnsentRun>>> {
         let (done, unsent) = oneshot::channel();
         self.bursts.try_send((burst, done)).ok()?;

@@ -1,7 +1,9 @@
-//! Probes a host over TCP when it doesn't answer pings, or when this process may not ping, as in many containers.
+//! Probes a host over TCP when it doesn't answer pings, or when this process may not ping, as in
+//! many containers.
 //!
-//! A live host's kernel accepts or refuses a connection even if a packet filter has just begun to drop pings. Either answer shows that the
-//! host is up. The module `echo` reports it like an answer to a ping.
+//! A live host's kernel accepts or refuses a connection even if a packet filter has just begun to
+//! drop pings. Either answer shows that the host is up. The module `echo` reports it like an answer
+//! to a ping.
 
 use std::collections::VecDeque;
 use std::io;
@@ -22,18 +24,20 @@ const PORT: u16 = 9;
 /// A host is probed once its pings have been unanswered for this long.
 const SILENCE_MIN: Duration = Duration::from_millis(20);
 
-/// A host's record is dropped when it hasn't been pinged for this long, so that its next silence gets a new probe.
+/// A host's record is dropped when it hasn't been pinged for this long, so that its next silence
+/// gets a new probe.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// An attempt to connect is given up after this time, in which the kernel sends its SYN three times. The failure detector decides
-/// independently how long it waits for an answer.
+/// An attempt to connect is given up after this time, in which the kernel sends its SYN three
+/// times. The failure detector decides independently how long it waits for an answer.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// The most attempts to connect to one host at a time, each of which takes a file descriptor. The failure detector's burst of 16 pings fits
-/// twice.
+/// The most attempts to connect to one host at a time, each of which takes a file descriptor. The
+/// failure detector's burst of 16 pings fits twice.
 const ATTEMPTS_MAX: usize = 32;
 
-/// The log warns if the probes that stand in for pings have had no answer for this long. Nothing else depends on this time.
+/// The log warns if the probes that stand in for pings have had no answer for this long. Nothing
+/// else depends on this time.
 const WARNING_DELAY: Duration = Duration::from_millis(500);
 
 /// The TCP probes to other hosts.
@@ -51,8 +55,8 @@ pub(super) struct TcpProbes {
     is_outcome_known: bool,
 }
 
-/// The queue through which the probes' tasks report answers. Each attempt adds at most one answer, and each turn of the event loop takes
-/// all.
+/// The queue through which the probes' tasks report answers. Each attempt adds at most one answer,
+/// and each turn of the event loop takes all.
 #[derive(Debug, Default)]
 struct Answers {
     /// The host of each answer.
@@ -94,8 +98,8 @@ impl TcpProbes {
         }
     }
 
-    /// Probes a host at once, for a process that may not ping. The failure detector tests these probes as it tests pings, so it doesn't
-    /// judge a host behind a filter that drops them.
+    /// Probes a host at once, for a process that may not ping. The failure detector tests these
+    /// probes as it tests pings, so it doesn't judge a host behind a filter that drops them.
     pub(super) fn instead_of_ping(&mut self, own: IpAddr, host: IpAddr, now: Instant) {
         let first = *self.first_substitute.get_or_insert_with(|| {
             info!("this process may not ping, so it checks other hosts by connecting to their TCP port {PORT}");
@@ -119,7 +123,8 @@ impl TcpProbes {
         });
         let attempts = self.attempts.entry(host).or_default();
         if attempts.len() == ATTEMPTS_MAX {
-            // The oldest attempts stay, because a distant host answers those first. The newest stay, because the oldest may have been lost.
+            // The oldest attempts stay, because a distant host answers those first. The newest
+            // stay, because the oldest may have been lost.
             attempts.remove(ATTEMPTS_MAX / 2).abort();
         }
         let answers = Arc::clone(&self.answers);
@@ -154,8 +159,8 @@ impl TcpProbes {
     }
 }
 
-/// Connects to a host. Succeeds if the host accepts or refuses the connection. Any other error comes from this host or from a router, and
-/// proves nothing.
+/// Connects to a host. Succeeds if the host accepts or refuses the connection. Any other error
+/// comes from this host or from a router, and proves nothing.
 async fn probe(own: IpAddr, host: IpAddr) -> io::Result<()> {
     let socket = match own {
         IpAddr::V4(_) => TcpSocket::new_v4()?,

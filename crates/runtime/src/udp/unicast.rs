@@ -1,4 +1,5 @@
-//! The socket of the transport `udpu`, which sends a datagram for all nodes to each node separately.
+//! The socket of the transport `udpu`, which sends a datagram for all nodes to each node
+//! separately.
 //!
 //! During a long burst, a second thread sends to half of the nodes.
 
@@ -17,7 +18,8 @@ use super::port::Port;
 use super::send_thread::{Burst, SendThread, UnsentRun};
 use crate::{BATCH_MAX, Batch, Counters};
 
-/// The number of datagrams from which a call counts as a burst. A token visit only sends this many when the ring is busy.
+/// The number of datagrams from which a call counts as a burst. A token visit only sends this many
+/// when the ring is busy.
 const BURST_MIN: usize = 32;
 
 /// A second thread only helps if a burst would take at least this long to send.
@@ -32,7 +34,8 @@ pub(super) struct Unicast {
     coalescer: Coalescer,
     /// The nodes that this thread sends to in the current call.
     nodes: Vec<(NodeId, SocketAddr)>,
-    /// The time that sending one datagram to one node took in the last burst. With a network card that splits runs, it is a tenth as long.
+    /// The time that sending one datagram to one node took in the last burst. With a network card
+    /// that splits runs, it is a tenth as long.
     cost: Duration,
 }
 
@@ -82,7 +85,8 @@ impl Unicast {
         u32::try_from(datagrams.len() * self.nodes.len()).unwrap_or(u32::MAX)
     }
 
-    /// Hands half of the nodes to the [`SendThread`] if the burst would take long. The node that gets the token stays with this thread.
+    /// Hands half of the nodes to the [`SendThread`] if the burst would take long. The node that
+    /// gets the token stays with this thread.
     fn share_with_send_thread(
         &mut self,
         datagrams: &[(Target, Bytes)],
@@ -144,7 +148,8 @@ mod tests {
     /// declines a burst while the burst of another test is waiting.
     static SEND_THREAD: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
-    /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow. Returns `None` if the machine only has 127.0.0.1.
+    /// Binds nodes 1 to 3 on the loopback network. Node 1 takes sending for slow. Returns `None` if
+    /// the machine only has 127.0.0.1.
     fn nodes(port: u16) -> Option<Vec<(Udp, Unicast)>> {
         std::net::UdpSocket::bind("127.0.0.2:0").ok()?;
         let all: Vec<_> = (1..=3)

@@ -1,5 +1,5 @@
-//! Creates the actions, implicit orderings and probes of bundles. Each replica's address starts before its container, and the bundle's
-//! pseudo actions enclose those of all replicas.
+//! Creates the actions, implicit orderings and probes of bundles. Each replica's address starts
+//! before its container, and the bundle's pseudo actions enclose those of all replicas.
 
 use crate::arena::{NodeId, RscId};
 use crate::cib::INFINITY;
@@ -118,7 +118,8 @@ impl WorkingSet<'_> {
                 && let Some(probe) = self.first_action(remote, "monitor", Some(node))
             {
                 any = true;
-                // The connection's probe waits for the container's start, because it depends on where the container runs.
+                // The connection's probe waits for the container's start, because it depends on
+                // where the container runs.
                 let start = Endpoint::task(replica.container, "start".into());
                 self.record_order(start, Endpoint::Action(probe), OrderFlags::PROBE);
             }
@@ -126,7 +127,8 @@ impl WorkingSet<'_> {
         any
     }
 
-    /// If only one replica per host is allowed, probes a container before any other replica starts on that host.
+    /// If only one replica per host is allowed, probes a container before any other replica starts
+    /// on that host.
     fn probe_before_peers(&mut self, bundle: RscId, container: RscId) {
         if self.rscs[bundle].per_host != 1 {
             return;

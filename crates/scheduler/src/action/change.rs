@@ -1,7 +1,8 @@
 //! Reacts to changes of the configuration since a resource was started.
 //!
-//! Each history entry has a digest of the parameters that it was run with. If they have changed, the resource is restarted or reloaded, or
-//! the monitor is rescheduled. Monitors that are no longer configured are cancelled.
+//! Each history entry has a digest of the parameters that it was run with. If they have changed,
+//! the resource is restarted or reloaded, or the monitor is rescheduled. Monitors that are no
+//! longer configured are cancelled.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -34,7 +35,8 @@ impl WorkingSet<'_> {
         self.histories = histories;
     }
 
-    /// Returns the instances of clones and bundles, indexed both by their id and by their name in the history.
+    /// Returns the instances of clones and bundles, indexed both by their id and by their name in
+    /// the history.
     fn instances_by_name(&self) -> BTreeMap<Text, Vec<RscId>> {
         let mut named: BTreeMap<Text, Vec<RscId>> = BTreeMap::new();
         let primitives = self.rscs.ids().filter(|r| self.rscs[*r].is_primitive());
@@ -73,7 +75,8 @@ impl WorkingSet<'_> {
         if !active {
             return;
         }
-        // The address of a bundle's connection is its container's host, which isn't assigned yet. `handle_late_changes` compares it.
+        // The address of a bundle's connection is its container's host, which isn't assigned yet.
+        // `handle_late_changes` compares it.
         let later = self.awaits_host(rsc).is_some() && !self.assigned_all;
         if !later {
             for entry in active_entries(&history.ops) {
@@ -120,7 +123,8 @@ impl WorkingSet<'_> {
         );
     }
 
-    /// Schedules what a changed definition of this operation requires. Returns true if the definition has changed.
+    /// Schedules what a changed definition of this operation requires. Returns true if the
+    /// definition has changed.
     fn check_entry(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) -> bool {
         let task = &*entry.operation;
         if entry.interval_ms > 0 && self.find_operation(rsc, task, entry.interval_ms).is_none() {
@@ -130,7 +134,8 @@ impl WorkingSet<'_> {
             return true;
         }
         let expired = self.expired_recurring(rsc, node, entry);
-        // These one-time operations show that the resource is running, so their parameters are compared with those of a start.
+        // These one-time operations show that the resource is running, so their parameters are
+        // compared with those of a start.
         let compared = match task {
             "monitor" | "promote" | "migrate_from" if entry.interval_ms == 0 => "start",
             other => other,
@@ -159,7 +164,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if the operation's failure has expired: it was then marked for rescheduling when the history was read.
+    /// Returns true if the operation's failure has expired: it was then marked for rescheduling
+    /// when the history was read.
     fn expired_recurring(&self, rsc: RscId, node: NodeId, entry: &HistoryEntry) -> bool {
         entry.interval_ms > 0
             && self

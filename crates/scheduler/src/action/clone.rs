@@ -1,5 +1,6 @@
-//! Creates the actions and implicit orderings of clones. Besides the actions of its instances, a clone has pseudo actions such as `start`
-//! and `running`, which mark when the first instance may begin and when all have finished.
+//! Creates the actions and implicit orderings of clones. Besides the actions of its instances, a
+//! clone has pseudo actions such as `start` and `running`, which mark when the first instance may
+//! begin and when all have finished.
 
 use alloc::vec::Vec;
 
@@ -36,7 +37,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Creates the pseudo actions for starting and stopping a clone or bundle as a whole, and the notifications around them.
+    /// Creates the pseudo actions for starting and stopping a clone or bundle as a whole, and the
+    /// notifications around them.
     pub(super) fn create_collective_actions(&mut self, rsc: RscId, instances: &[RscId]) {
         let mut pending = PendingActions::default();
         for &i in instances {
@@ -50,7 +52,8 @@ impl WorkingSet<'_> {
         let start_notify = self.notify_boundaries(rsc, "start", Some(start), Some(started));
         let stop = self.collective_action(rsc, "stop", !pending.stopping, true);
         let stopped = self.collective_action(rsc, "stopped", !pending.stopping, true);
-        // An instance that moves or restarts is away for a while, so the resources ordered after the clone restart instead of migrating.
+        // An instance that moves or restarts is away for a while, so the resources ordered after
+        // the clone restart instead of migrating.
         self.actions[stop].may_migrate = !instances.iter().any(|instance| {
             let mut own = PendingActions::default();
             self.collect_pending(*instance, &mut own);
@@ -113,7 +116,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adds the orderings between a clone's pseudo actions and its instances, and among the instances of an ordered clone.
+    /// Adds the orderings between a clone's pseudo actions and its instances, and among the
+    /// instances of an ordered clone.
     pub(super) fn clone_constraints(&mut self, rsc: RscId) {
         self.order_known((rsc, "stopped"), (rsc, "start"), OrderFlags::OPTIONAL);
         self.order_known(

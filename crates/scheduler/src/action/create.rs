@@ -1,7 +1,8 @@
 //! Finds and creates individual actions.
 //!
-//! A resource has at most one action for each task, interval and node, so asking for an existing action returns it, and may make it
-//! required. Whether an action can run, given its node and the quorum, is decided here as well.
+//! A resource has at most one action for each task, interval and node, so asking for an existing
+//! action returns it, and may make it required. Whether an action can run, given its node and the
+//! quorum, is decided here as well.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -15,8 +16,8 @@ use crate::state::{
 };
 
 impl WorkingSet<'_> {
-    /// Returns the newest action of a resource with this task and interval, on a node if one is given. An action that has no node
-    /// yet is assigned to this one.
+    /// Returns the newest action of a resource with this task and interval, on a node if one is
+    /// given. An action that has no node yet is assigned to this one.
     pub(crate) fn find_action(
         &mut self,
         rsc: RscId,
@@ -72,7 +73,8 @@ impl WorkingSet<'_> {
             .collect()
     }
 
-    /// Returns the action of a resource, creating it if necessary. An existing one becomes required if `optional` is false.
+    /// Returns the action of a resource, creating it if necessary. An existing one becomes required
+    /// if `optional` is false.
     pub(crate) fn rsc_action(
         &mut self,
         rsc: RscId,
@@ -172,7 +174,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if the resource is active; if it has children, `all` requires every one of them to be.
+    /// Returns true if the resource is active; if it has children, `all` requires every one of them
+    /// to be.
     pub(crate) fn is_active(&self, rsc: RscId, all: bool) -> bool {
         let r = &self.rscs[rsc];
         if r.is_primitive() {
@@ -218,7 +221,8 @@ impl WorkingSet<'_> {
         id
     }
 
-    /// Returns the pseudo action with this task for a group, clone or bundle as a whole, creating it if necessary.
+    /// Returns the pseudo action with this task for a group, clone or bundle as a whole, creating
+    /// it if necessary.
     pub(crate) fn collective_action(
         &mut self,
         rsc: RscId,
@@ -312,7 +316,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Schedules the deletion of a resource's history from a node, between its stop and its next start.
+    /// Schedules the deletion of a resource's history from a node, between its stop and its next
+    /// start.
     pub(crate) fn schedule_history_deletion(
         &mut self,
         rsc: RscId,

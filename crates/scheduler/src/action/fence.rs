@@ -1,7 +1,7 @@
 //! Schedules the fencing of unclean nodes, and orders the actions of resources relative to it.
 //!
-//! A fenced node runs nothing, so the stops on it become pseudo actions that are complete once the fencing is. Starts that require fencing
-//! wait for it.
+//! A fenced node runs nothing, so the stops on it become pseudo actions that are complete once the
+//! fencing is. Starts that require fencing wait for it.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -50,8 +50,8 @@ impl WorkingSet<'_> {
             }
         }
         if let Some(dc) = dc_down {
-            // The coordinator goes last. Other shutdowns are only ordered before its shutdown, because they may have to wait for its
-            // fencing.
+            // The coordinator goes last. Other shutdowns are only ordered before its shutdown,
+            // because they may have to wait for its fencing.
             if self.actions[dc].is("do_shutdown") {
                 for s in shutdowns {
                     self.order_actions(s, dc, OrderFlags::OPTIONAL);
@@ -123,8 +123,8 @@ impl WorkingSet<'_> {
         self.order_stops_vs_fence(rsc, fence, target);
     }
 
-    /// Makes the actions that require fencing wait for it. So does a start that only requires quorum, if the resource was never probed on
-    /// `target` and might be running there.
+    /// Makes the actions that require fencing wait for it. So does a start that only requires
+    /// quorum, if the resource was never probed on `target` and might be running there.
     fn order_starts_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let r = &self.rscs[rsc];
         let unknown = r.allowed.get(target).is_some() && !r.probed_nodes.contains(target);
@@ -145,7 +145,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Turns the stops and demotions on `target` into pseudo actions, because fencing the node implies them.
+    /// Turns the stops and demotions on `target` into pseudo actions, because fencing the node
+    /// implies them.
     fn order_stops_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
         let implicit = self.rscs[rsc].needs_fencing || self.is_guest(target);
         let bundled = self.is_bundled(rsc);
@@ -255,7 +256,8 @@ impl WorkingSet<'_> {
             .is_some_and(|v| v != "0")
     }
 
-    /// Orders the unfencing of each allowed node after the resource's stop and before its start on that node.
+    /// Orders the unfencing of each allowed node after the resource's stop and before its start on
+    /// that node.
     pub(super) fn unfencing_constraints(&mut self, rsc: RscId) {
         for node in self.rscs[rsc].allowed.nodes() {
             let unfence = self.unfence_op(node);

@@ -1,5 +1,5 @@
-//! Creates the actions and implicit constraints of groups. By default, each member runs on the same node as the previous member, starts
-//! after it, and stops before it.
+//! Creates the actions and implicit constraints of groups. By default, each member runs on the same
+//! node as the previous member, starts after it, and stops before it.
 
 use crate::arena::RscId;
 use crate::cib::INFINITY;
@@ -42,8 +42,8 @@ impl WorkingSet<'_> {
             self.internal_constraints(member);
             self.member_constraints(rsc, member, previous);
             if !self.rscs[member].running_on.is_empty() {
-                // The previous member isn't running, so the chain of stops has a gap. Order this stop before that of the last active
-                // member.
+                // The previous member isn't running, so the chain of stops has a gap. Order this
+                // stop before that of the last active member.
                 if let (Some(p), Some(l)) = (previous, last_active)
                     && self.rscs[rsc].group_ordered
                     && self.rscs[p].running_on.is_empty()
@@ -56,7 +56,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adds the orderings and the colocation between a member, its group, and the `previous` member.
+    /// Adds the orderings and the colocation between a member, its group, and the `previous`
+    /// member.
     fn member_constraints(&mut self, group: RscId, member: RscId, previous: Option<RscId>) {
         let ordered = self.rscs[group].group_ordered;
         let promotable = self.group_promotable(group);

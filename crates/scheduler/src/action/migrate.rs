@@ -1,7 +1,8 @@
 //! Live migration, which moves a resource without stopping it.
 //!
-//! The agent runs `migrate_to` on the source and `migrate_from` on the target. The stop on the source then cleans up, and the start becomes
-//! a pseudo action. If the migration turns out to be impossible, propagation falls back to a real stop and start.
+//! The agent runs `migrate_to` on the source and `migrate_from` on the target. The stop on the
+//! source then cleans up, and the start becomes a pseudo action. If the migration turns out to be
+//! impossible, propagation falls back to a real stop and start.
 
 use crate::arena::{NodeId, RscId};
 use crate::state::{Endpoint, OrderFlags, WorkingSet};

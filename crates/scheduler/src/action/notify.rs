@@ -1,7 +1,8 @@
 //! Schedules notifications for clones with `notify=true`.
 //!
-//! The agent of each instance is called with `notify` before ("pre") and after ("post") any instance starts, stops, or changes its role.
-//! Four pseudo actions of the clone mark the beginning and the end of these two phases.
+//! The agent of each instance is called with `notify` before ("pre") and after ("post") any
+//! instance starts, stops, or changes its role. Four pseudo actions of the clone mark the beginning
+//! and the end of these two phases.
 
 use alloc::vec::Vec;
 
@@ -21,7 +22,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the pseudo action for the notification phase `kind` of the action `of`. It is required if `of` is.
+    /// Returns the pseudo action for the notification phase `kind` of the action `of`. It is
+    /// required if `of` is.
     fn notification_boundary(
         &mut self,
         rsc: RscId,
@@ -42,8 +44,8 @@ impl WorkingSet<'_> {
         id
     }
 
-    /// Creates the pseudo actions for the "pre" phase before `action`, and for the "post" phase after `complete`. Returns `None` if the
-    /// clone has no notifications.
+    /// Creates the pseudo actions for the "pre" phase before `action`, and for the "post" phase
+    /// after `complete`. Returns `None` if the clone has no notifications.
     pub(super) fn notify_boundaries(
         &mut self,
         rsc: RscId,
@@ -86,7 +88,8 @@ impl WorkingSet<'_> {
             if self.rscs[clone].clone.is_none() {
                 continue;
             }
-            // An action that was optional when its notifications were planned may have become required since. Refresh the flags.
+            // An action that was optional when its notifications were planned may have become
+            // required since. Refresh the flags.
             for id in self.rscs[clone].actions.clone() {
                 self.flags(id, None);
             }
@@ -128,8 +131,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Notifies an instance of stops or demotions. An instance that keeps running is notified before and after; one that stops itself is
-    /// only notified before.
+    /// Notifies an instance of stops or demotions. An instance that keeps running is notified
+    /// before and after; one that stops itself is only notified before.
     fn notify_departure(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
         if self.rscs[rsc].role == Role::Stopped {
             return;
@@ -151,8 +154,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Notifies an instance of starts or promotions. An instance that is already running is notified before and after; one that starts
-    /// itself is only notified after.
+    /// Notifies an instance of starts or promotions. An instance that is already running is
+    /// notified before and after; one that starts itself is only notified after.
     fn notify_arrival(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
         let r = &self.rscs[rsc];
         let Some(node) = r.assigned.filter(|_| r.next_role != Role::Stopped) else {
@@ -166,7 +169,8 @@ impl WorkingSet<'_> {
         self.notify_after(rsc, node, task, around);
     }
 
-    /// Creates an instance's "post" notification, and makes its recurring operations wait until that phase is complete.
+    /// Creates an instance's "post" notification, and makes its recurring operations wait until
+    /// that phase is complete.
     fn notify_after(
         &mut self,
         rsc: RscId,

@@ -1,7 +1,8 @@
 //! Records orderings, and turns them into dependencies between actions.
 //!
-//! An ordering may name a task of a resource ("start of A before start of B") before any action exists. Once all actions have been created,
-//! `apply_orderings` resolves each ordering to pairs of actions, and starts the propagation of their effects.
+//! An ordering may name a task of a resource ("start of A before start of B") before any action
+//! exists. Once all actions have been created, `apply_orderings` resolves each ordering to pairs of
+//! actions, and starts the propagation of their effects.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -18,8 +19,8 @@ impl WorkingSet<'_> {
         self.orderings.extend(equivalents);
     }
 
-    /// Returns the additional orderings that keep `order` in force if one of its resources migrates live, using `migrate_to` and
-    /// `migrate_from` instead of a stop and a start.
+    /// Returns the additional orderings that keep `order` in force if one of its resources migrates
+    /// live, using `migrate_to` and `migrate_from` instead of a stop and a start.
     fn for_migration(&self, order: &Ordering) -> Vec<Ordering> {
         let (
             Endpoint::Task {
@@ -84,7 +85,8 @@ impl WorkingSet<'_> {
         );
     }
 
-    /// Orders two tasks whose names are fixed in the code, such as `start` and `stop`, and don't come from the configuration.
+    /// Orders two tasks whose names are fixed in the code, such as `start` and `stop`, and don't
+    /// come from the configuration.
     pub(crate) fn order_known(
         &mut self,
         first: (RscId, &'static str),
@@ -185,8 +187,9 @@ impl WorkingSet<'_> {
         self.order_actions(first, then, flags);
     }
 
-    /// Returns the actions for the first side of an ordering. If there is none, an optional action is created so that the ordering can
-    /// still block the second side, unless the resource is already in the state that the task leads to.
+    /// Returns the actions for the first side of an ordering. If there is none, an optional action
+    /// is created so that the ordering can still block the second side, unless the resource is
+    /// already in the state that the task leads to.
     fn first_actions(
         &mut self,
         rsc: RscId,
@@ -222,8 +225,9 @@ impl WorkingSet<'_> {
         alloc::vec![self.rsc_action(rsc, task, interval, None, true)]
     }
 
-    /// For an action of a group or clone, returns the pseudo action that marks its completion, such as `running` for `start`. Other
-    /// resources must wait for that. Any other action is returned unchanged.
+    /// For an action of a group or clone, returns the pseudo action that marks its completion, such
+    /// as `running` for `start`. Other resources must wait for that. Any other action is returned
+    /// unchanged.
     pub(crate) fn expand_first(&self, id: ActionId) -> ActionId {
         let a = &self.actions[id];
         let Some(rsc) = a.rsc.filter(|r| !self.rscs[*r].is_primitive()) else {

@@ -1,7 +1,8 @@
-//! Creates the actions that take a primitive from its current node and role to its assigned ones, and its implicit orderings.
+//! Creates the actions that take a primitive from its current node and role to its assigned ones,
+//! and its implicit orderings.
 //!
-//! Every running primitive also gets an optional stop and start. Propagation makes them required if, for example, a resource that it
-//! depends on restarts.
+//! Every running primitive also gets an optional stop and start. Propagation makes them required
+//! if, for example, a resource that it depends on restarts.
 
 use alloc::vec::Vec;
 
@@ -90,7 +91,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Handles a resource that is active on several nodes, which may be due to a migration in progress.
+    /// Handles a resource that is active on several nodes, which may be due to a migration in
+    /// progress.
     fn check_multiple(
         &mut self,
         rsc: RscId,
@@ -117,7 +119,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Abandons a live migration in progress, unless it is still heading for the assigned node and the resource is active nowhere else.
+    /// Abandons a live migration in progress, unless it is still heading for the assigned node and
+    /// the resource is active nowhere else.
     fn check_partial(
         &mut self,
         rsc: RscId,
@@ -141,8 +144,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Creates the actions that stop the resource and bring it back to its current role. They are optional unless `need_stop` or
-    /// `need_promote` is set.
+    /// Creates the actions that stop the resource and bring it back to its current role. They are
+    /// optional unless `need_stop` or `need_promote` is set.
     fn restart_actions(
         &mut self,
         rsc: RscId,
@@ -208,7 +211,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// With `multiple-active=stop_unexpected`, returns true for the one node on which the resource is left running.
+    /// With `multiple-active=stop_unexpected`, returns true for the one node on which the resource
+    /// is left running.
     fn is_expected(&self, rsc: RscId, node: Option<NodeId>, restarting: bool) -> bool {
         let r = &self.rscs[rsc];
         restarting

@@ -1,6 +1,8 @@
-//! Schedules probes. A probe is a one-time `monitor` that finds out whether a resource is already running on a node.
+//! Schedules probes. A probe is a one-time `monitor` that finds out whether a resource is already
+//! running on a node.
 //!
-//! A resource is probed on every node that has no history for it, and only starts after these probes, so that it never runs twice.
+//! A resource is probed on every node that has no history for it, and only starts after these
+//! probes, so that it never runs twice.
 
 use alloc::vec::Vec;
 
@@ -48,7 +50,8 @@ impl WorkingSet<'_> {
         }
         let mut children = self.children(rsc);
         children.sort_by(|a, b| natural_order(&self.rscs[*a].id, &self.rscs[*b].id));
-        // The instances of a unique clone are probed individually. For an anonymous clone, one probe per node is enough.
+        // The instances of a unique clone are probed individually. For an anonymous clone, one
+        // probe per node is enough.
         if self.rscs[rsc].unique {
             let mut any = false;
             for c in children {
@@ -56,7 +59,8 @@ impl WorkingSet<'_> {
             }
             return any;
         }
-        // Prefer the instance already probed there, then the one that will run there, then the first.
+        // Prefer the instance already probed there, then the one that will run there, then the
+        // first.
         let chosen = children
             .iter()
             .copied()
@@ -71,7 +75,8 @@ impl WorkingSet<'_> {
         chosen.is_some_and(|c| self.create_probe(c, node))
     }
 
-    /// Returns true if the resource's state on the node is unknown, and `resource-discovery` allows a probe there.
+    /// Returns true if the resource's state on the node is unknown, and `resource-discovery` allows
+    /// a probe there.
     fn needs_probe(&self, rsc: RscId, node: NodeId) -> bool {
         let r = &self.rscs[rsc];
         if self.nodes[node].is_remote() {
@@ -104,8 +109,8 @@ impl WorkingSet<'_> {
         mode != Discovery::Never
     }
 
-    /// Returns true if `node` is a guest node that is down or about to be stopped, so that no probe is needed on it. The resource's start
-    /// then waits until the guest is known to be down.
+    /// Returns true if `node` is a guest node that is down or about to be stopped, so that no probe
+    /// is needed on it. The resource's start then waits until the guest is known to be down.
     fn await_guest(&mut self, rsc: RscId, node: NodeId) -> bool {
         let n = &self.nodes[node];
         let Some(container) = n.connection.and_then(|r| self.rscs[r].container) else {
@@ -161,7 +166,8 @@ impl WorkingSet<'_> {
         } else {
             rsc
         };
-        // If the probe can't run, block the start only if the resource is inactive. Otherwise a running resource would be stopped.
+        // If the probe can't run, block the start only if the resource is inactive. Otherwise a
+        // running resource would be stopped.
         if !self.actions[probe].runnable && self.rscs[active].running_on.is_empty() {
             flags |= OrderFlags::NEEDS_RUNNABLE_FIRST;
         }
@@ -179,7 +185,8 @@ impl WorkingSet<'_> {
         true
     }
 
-    /// Keeps inactive instances of a clone from starting while others may be active on a node that can't be probed.
+    /// Keeps inactive instances of a clone from starting while others may be active on a node that
+    /// can't be probed.
     pub(super) fn order_instances_after_probes(&mut self) {
         if !self.rules.probes_block_inactive_instances() {
             return;

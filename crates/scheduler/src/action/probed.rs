@@ -1,6 +1,7 @@
 //! Orders probes before the actions that their results could make unnecessary or wrong.
 //!
-//! For example, a dependent shouldn't be stopped for a restart before a probe has shown whether its primary is already running.
+//! For example, a dependent shouldn't be stopped for a restart before a probe has shown whether its
+//! primary is already running.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -10,7 +11,8 @@ use crate::cib::value::is_true;
 use crate::state::{Endpoint, OrderFlags, Role, WorkingSet};
 
 impl WorkingSet<'_> {
-    /// Orders each probe before the stops and demotions of the resources that would restart after it.
+    /// Orders each probe before the stops and demotions of the resources that would restart after
+    /// it.
     pub(super) fn order_dependents_after_probes(&mut self) {
         for rsc in self.rscs.ids().collect::<Vec<_>>() {
             if !self.rscs[rsc].is_primitive() {
@@ -32,8 +34,8 @@ impl WorkingSet<'_> {
         self.order_probes_as_stops();
     }
 
-    /// Follows the chain of actions that must come after `then`, and returns the stop or demotion that belongs to each start or promotion
-    /// in it.
+    /// Follows the chain of actions that must come after `then`, and returns the stop or demotion
+    /// that belongs to each start or promotion in it.
     fn stops_of_restarts_after(&self, probed: RscId, then: ActionId) -> Vec<ActionId> {
         let (mut next, mut seen) = (alloc::vec![then], BTreeSet::from([then]));
         let mut undone = Vec::new();
@@ -47,7 +49,8 @@ impl WorkingSet<'_> {
                 };
                 undone.extend(undo.into_iter().filter(|id| !self.actions[*id].pseudo));
             }
-            // In an interleaved clone, only the instance on the same node as the probed resource is affected.
+            // In an interleaved clone, only the instance on the same node as the probed resource is
+            // affected.
             let interleaved = whole.filter(|r| {
                 self.rscs[*r].is_collective() && is_true(self.rscs[*r].meta("interleave"))
             });
@@ -68,7 +71,8 @@ impl WorkingSet<'_> {
         undone
     }
 
-    /// Returns true if `part` is a child of the group or clone `whole`, and the probed resource isn't.
+    /// Returns true if `part` is a child of the group or clone `whole`, and the probed resource
+    /// isn't.
     fn is_part(&self, part: Option<RscId>, whole: RscId, probed: RscId) -> bool {
         self.rscs[probed].parent != Some(whole)
             && part.is_some_and(|part| {
@@ -76,7 +80,8 @@ impl WorkingSet<'_> {
             })
     }
 
-    /// Orders a resource's probes before everything that is ordered after its stop, because a probe may find that it must be stopped.
+    /// Orders a resource's probes before everything that is ordered after its stop, because a probe
+    /// may find that it must be stopped.
     fn order_probes_as_stops(&mut self) {
         for place in 0..self.orderings.len() {
             let order = &self.orderings[place];
@@ -119,8 +124,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if `then` must not wait for the probe. Unfencing comes before the probes on its node, and a shutdown doesn't depend on
-    /// probes on other nodes.
+    /// Returns true if `then` must not wait for the probe. Unfencing comes before the probes on its
+    /// node, and a shutdown doesn't depend on probes on other nodes.
     fn is_independent(&self, probe: ActionId, then: ActionId) -> bool {
         let (probe, then) = (&self.actions[probe], &self.actions[then]);
         let unfences = then.fence_how.as_deref() == Some("on");

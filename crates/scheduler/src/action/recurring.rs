@@ -1,7 +1,7 @@
 //! Schedules recurring operations, which are normally monitors.
 //!
-//! A monitor is started after its resource, is left alone if it already runs, and is cancelled if it is meant for a role that the resource
-//! no longer has.
+//! A monitor is started after its resource, is left alone if it already runs, and is cancelled if
+//! it is meant for a role that the resource no longer has.
 
 use alloc::vec::Vec;
 
@@ -40,7 +40,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the actions that the history has for this operation on the node. If there is one, the operation is already running.
+    /// Returns the actions that the history has for this operation on the node. If there is one,
+    /// the operation is already running.
     fn recorded_actions(&self, rsc: RscId, op: &OpSpec, node: NodeId) -> Vec<ActionId> {
         self.actions_of(rsc, &op.name, op.interval_ms)
             .into_iter()
@@ -95,7 +96,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Schedules a monitor with `role=Stopped`, which checks that the resource stays stopped on all nodes but `active`.
+    /// Schedules a monitor with `role=Stopped`, which checks that the resource stays stopped on all
+    /// nodes but `active`.
     fn recur_inactive(&mut self, rsc: RscId, active: Option<NodeId>, op: &OpSpec) {
         for node in self.node_order.clone() {
             if Some(node) == active {

@@ -1,7 +1,7 @@
 //! Orders the actions on remote and guest nodes relative to the connections to these nodes.
 //!
-//! Such a node isn't a cluster member. It is reached through a connection resource, so that resource must be running while anything is
-//! executed on the node.
+//! Such a node isn't a cluster member. It is reached through a connection resource, so that
+//! resource must be running while anything is executed on the node.
 
 use alloc::vec::Vec;
 
@@ -13,7 +13,8 @@ use crate::state::{Endpoint, OrderFlags, Role, WorkingSet};
 enum Connection {
     /// The connection is running on a healthy host.
     Alive,
-    /// The connection's host is lost, or the connection is migrating. It must first be established elsewhere.
+    /// The connection's host is lost, or the connection is migrating. It must first be established
+    /// elsewhere.
     Relocating,
     /// It isn't known yet whether the connection can be established.
     Unknown,
@@ -48,7 +49,8 @@ impl OrderingClass {
 }
 
 impl WorkingSet<'_> {
-    /// Orders all actions on remote and guest nodes relative to their connections. May mark nodes for fencing.
+    /// Orders all actions on remote and guest nodes relative to their connections. May mark nodes
+    /// for fencing.
     pub(crate) fn order_remote_actions(&mut self) {
         if !self.have_remote_nodes {
             return;

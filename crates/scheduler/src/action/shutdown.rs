@@ -1,4 +1,5 @@
-//! Schedules the shutdown of a node that has asked to leave. The shutdown waits until the node's resources have stopped.
+//! Schedules the shutdown of a node that has asked to leave. The shutdown waits until the node's
+//! resources have stopped.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -22,7 +23,8 @@ impl WorkingSet<'_> {
             .running
             .clone()
             .into_iter()
-            // The node doesn't wait for resources that are configured as unmanaged. It does wait for those that a failure has blocked.
+            // The node doesn't wait for resources that are configured as unmanaged. It does wait
+            // for those that a failure has blocked.
             .filter(|r| {
                 !self.rscs[*r].maintenance && (self.rscs[*r].managed || self.rscs[*r].blocked)
             })

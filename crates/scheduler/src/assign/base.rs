@@ -1,6 +1,7 @@
 //! Computes the initial scores of each resource, before any colocations are applied.
 //!
-//! They come from location constraints, stickiness, fail counts, shutdown locks and `resource-discovery`.
+//! They come from location constraints, stickiness, fail counts, shutdown locks and
+//! `resource-discovery`.
 
 use alloc::vec::Vec;
 
@@ -10,7 +11,8 @@ use crate::reason::Cause;
 use crate::state::{Discovery, Kind, Location, Role, WorkingSet};
 
 impl WorkingSet<'_> {
-    /// Adds to a node's score for a resource and its children; adds the node to the table if it is missing.
+    /// Adds to a node's score for a resource and its children; adds the node to the table if it is
+    /// missing.
     pub(crate) fn add_location_score(&mut self, rsc: RscId, node: NodeId, score: Score) {
         for child in self.children(rsc) {
             self.add_location_score(child, node, score);
@@ -126,7 +128,8 @@ impl WorkingSet<'_> {
             Kind::Primitive => self.apply_location_here(rsc, l, true),
             Kind::Group => {
                 self.apply_location_here(rsc, l, true);
-                // In a colocated group, only the first member gets the scores; otherwise they would be counted once per member.
+                // In a colocated group, only the first member gets the scores; otherwise they would
+                // be counted once per member.
                 let colocated = self.rscs[rsc].group_colocated;
                 for (i, member) in self.children(rsc).into_iter().enumerate() {
                     self.apply_location_here(member, l, i == 0 || !colocated);
@@ -149,7 +152,8 @@ impl WorkingSet<'_> {
                 self.apply_location_here(part, l, true);
             }
         }
-        // A location for a role concerns the clone inside the bundle, because its instances are what gets promoted.
+        // A location for a role concerns the clone inside the bundle, because its instances are
+        // what gets promoted.
         let child = self.contained(rsc);
         if let Some(child) = child.filter(|_| matches!(l.role, Role::Promoted | Role::Unpromoted)) {
             let index = self.rscs[rsc].promoted_locations.clone();
@@ -157,7 +161,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies a location to this resource's own table. Without `with_scores`, the nodes only become allowed.
+    /// Applies a location to this resource's own table. Without `with_scores`, the nodes only
+    /// become allowed.
     pub(super) fn apply_location_here(&mut self, rsc: RscId, l: &Location, with_scores: bool) {
         if l.role != Role::Unknown && l.role != self.rscs[rsc].next_role {
             return;
@@ -179,7 +184,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adds a running resource's stickiness to the score of its current node, so that it only moves for a good enough reason.
+    /// Adds a running resource's stickiness to the score of its current node, so that it only moves
+    /// for a good enough reason.
     fn apply_stickiness(&mut self, rsc: RscId) {
         let children = self.children(rsc);
         if !children.is_empty() {

@@ -1,5 +1,5 @@
-//! Assigns a bundle. Its containers are distributed like the instances of a clone, and each replica's address, connection and inner
-//! resource follow their container.
+//! Assigns a bundle. Its containers are distributed like the instances of a clone, and each
+//! replica's address, connection and inner resource follow their container.
 
 use alloc::vec::Vec;
 
@@ -77,7 +77,8 @@ impl WorkingSet<'_> {
         self.rscs[clone].being_assigned = false;
     }
 
-    /// Applies a colocation whose primary is a bundle. Returns what it adds to the dependent's promotion priority.
+    /// Applies a colocation whose primary is a bundle. Returns what it adds to the dependent's
+    /// promotion priority.
     pub(super) fn apply_bundle_as_primary(
         &mut self,
         dependent: RscId,

@@ -1,5 +1,5 @@
-//! Assigns the instances of a clone, and applies colocations whose primary is a clone. The module `distribution` spreads the instances over
-//! the nodes, and `promotable` chooses their roles.
+//! Assigns the instances of a clone, and applies colocations whose primary is a clone. The module
+//! `distribution` spreads the instances over the nodes, and `promotable` chooses their roles.
 
 use alloc::vec::Vec;
 
@@ -56,7 +56,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies a colocation whose primary is a clone. Returns what it adds to the dependent's promotion priority.
+    /// Applies a colocation whose primary is a clone. Returns what it adds to the dependent's
+    /// promotion priority.
     pub(super) fn apply_clone_as_primary(
         &mut self,
         dependent: RscId,
@@ -123,7 +124,8 @@ impl WorkingSet<'_> {
         max(a) == max(b)
     }
 
-    /// Returns the instance of a clone (or replica of a bundle) on the same node as another resource.
+    /// Returns the instance of a clone (or replica of a bundle) on the same node as another
+    /// resource.
     pub(crate) fn compatible_instance(
         &self,
         of: RscId,
@@ -145,7 +147,8 @@ impl WorkingSet<'_> {
         sorted.into_iter().find_map(|(node, _)| beside(node))
     }
 
-    /// Returns an unblocked instance that has `role` on `node`, either now (`current`) or as planned. `Role::Unknown` matches any role.
+    /// Returns an unblocked instance that has `role` on `node`, either now (`current`) or as
+    /// planned. `Role::Unknown` matches any role.
     pub(crate) fn instance_on(
         &self,
         node: NodeId,

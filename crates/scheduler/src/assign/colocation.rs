@@ -1,7 +1,7 @@
 //! Records colocations, and applies them to the dependent once its primary has been placed.
 //!
-//! In "A with B", A is the dependent and B is the primary. The opposite direction, in which the dependent's preferences influence the
-//! primary, is in the module `preferences`.
+//! In "A with B", A is the dependent and B is the primary. The opposite direction, in which the
+//! dependent's preferences influence the primary, is in the module `preferences`.
 
 use alloc::borrow::Cow;
 
@@ -50,7 +50,8 @@ impl WorkingSet<'_> {
         self.rscs[rsc].as_primary = list;
     }
 
-    /// For two resources that must not run together: on any one node, `first` must leave its role before `then` takes on its own.
+    /// For two resources that must not run together: on any one node, `first` must leave its role
+    /// before `then` takes on its own.
     fn order_anti_colocated(
         &mut self,
         first: RscId,
@@ -90,7 +91,8 @@ impl WorkingSet<'_> {
         c.influence || r.running_on.is_empty()
     }
 
-    /// Determines what a colocation can change for `dependent`. With `preview`, it doesn't matter whether either resource is assigned yet.
+    /// Determines what a colocation can change for `dependent`. With `preview`, it doesn't matter
+    /// whether either resource is assigned yet.
     pub(crate) fn colocation_effect(
         &self,
         dependent: RscId,
@@ -135,7 +137,8 @@ impl WorkingSet<'_> {
             .unwrap_or(rsc)
     }
 
-    /// Returns the node that counts in a colocation. For the guest node of a bundle, that is the host of its container.
+    /// Returns the node that counts in a colocation. For the guest node of a bundle, that is the
+    /// host of its container.
     pub(super) fn host_of(&self, node: NodeId) -> NodeId {
         if !self.nodes[node].of_bundle || !self.rules.containers_have_roles() {
             return node;
@@ -146,8 +149,8 @@ impl WorkingSet<'_> {
         host.unwrap_or(node)
     }
 
-    /// Applies a colocation to the dependent once its primary is assigned. Returns what that adds to the dependent's priority for
-    /// promotion.
+    /// Applies a colocation to the dependent once its primary is assigned. Returns what that adds
+    /// to the dependent's priority for promotion.
     pub(crate) fn apply_colocation(
         &mut self,
         dependent: RscId,
@@ -206,7 +209,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if two nodes have the same value of an attribute, or are the same node if no attribute is given.
+    /// Returns true if two nodes have the same value of an attribute, or are the same node if no
+    /// attribute is given.
     pub(crate) fn same_place(&self, a: NodeId, b: NodeId, attribute: Option<&str>) -> bool {
         match attribute {
             None | Some("#id" | "#uname") => a == b,
@@ -218,7 +222,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adjusts the promotion priority of an instance according to the node and role of its primary. Returns the adjustment.
+    /// Adjusts the promotion priority of an instance according to the node and role of its primary.
+    /// Returns the adjustment.
     fn colocation_to_priority(
         &mut self,
         dependent: RscId,

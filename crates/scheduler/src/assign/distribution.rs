@@ -1,6 +1,7 @@
 //! Spreads the instances of a clone, or the containers of a bundle, over the nodes.
 //!
-//! Running instances get the first chance to stay where they are, so that adding or losing a node doesn't restart the others.
+//! Running instances get the first chance to stay where they are, so that adding or losing a node
+//! doesn't restart the others.
 
 use alloc::vec::Vec;
 
@@ -10,8 +11,8 @@ use crate::reason::Cause;
 use crate::state::{Role, Table, WorkingSet};
 
 impl WorkingSet<'_> {
-    /// Assigns at most `max` instances, and at most `node_max` per node. A first pass keeps running instances on their nodes, and a second
-    /// pass places the others.
+    /// Assigns at most `max` instances, and at most `node_max` per node. A first pass keeps running
+    /// instances on their nodes, and a second pass places the others.
     pub(super) fn distribute(
         &mut self,
         clone: RscId,
@@ -56,7 +57,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the node on which a healthy instance runs, unless that node is unavailable or already has `share` instances.
+    /// Returns the node on which a healthy instance runs, unless that node is unavailable or
+    /// already has `share` instances.
     fn node_to_keep(&self, clone: RscId, instance: RscId, share: i32) -> Option<NodeId> {
         let r = &self.rscs[instance];
         if r.running_on.is_empty() || !r.awaits_assignment || r.failed {
@@ -68,8 +70,9 @@ impl WorkingSet<'_> {
         (self.available(node) && whole.allowed.get(node).is_some() && count < share).then_some(node)
     }
 
-    /// Tries to keep an instance on `node`, and returns true if it stays. `left` is the number of instances that may still be placed. The
-    /// instance has to leave if nodes that it prefers can take all of them.
+    /// Tries to keep an instance on `node`, and returns true if it stays. `left` is the number of
+    /// instances that may still be placed. The instance has to leave if nodes that it prefers can
+    /// take all of them.
     fn keep_instance(
         &mut self,
         clone: RscId,
@@ -87,7 +90,8 @@ impl WorkingSet<'_> {
         let tables: Vec<Table> = tables.collect();
         let counts = self.rscs[clone].counts.clone();
         let mut stays = false;
-        // Assign the instance tentatively. If it chooses another node, count one instance there, undo the assignment, and try again.
+        // Assign the instance tentatively. If it chooses another node, count one instance there,
+        // undo the assignment, and try again.
         for _ in 0..left {
             let mark = self.reasons_mark();
             self.ban_full_instances(clone, instance, node_max);
@@ -119,7 +123,8 @@ impl WorkingSet<'_> {
         stays
     }
 
-    /// Assigns an instance, and returns true if it got a node. With `prefer`, the assignment is undone unless it chose that node.
+    /// Assigns an instance, and returns true if it got a node. With `prefer`, the assignment is
+    /// undone unless it chose that node.
     fn place_instance(
         &mut self,
         clone: RscId,
@@ -159,7 +164,8 @@ impl WorkingSet<'_> {
         chosen.is_some()
     }
 
-    /// Undoes the assignment of an instance by restoring its scores. The members of a group instance keep their nodes.
+    /// Undoes the assignment of an instance by restoring its scores. The members of a group
+    /// instance keep their nodes.
     fn restore(&mut self, instance: RscId, table: Table) {
         self.rscs[instance].allowed = table;
         if !self.rscs[instance].is_primitive() {
@@ -172,8 +178,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Copies the clone's colocations to an instance. Unless `all` is set, which means that some nodes get no instance, positive
-    /// preferences are left out.
+    /// Copies the clone's colocations to an instance. Unless `all` is set, which means that some
+    /// nodes get no instance, positive preferences are left out.
     fn inherit_colocations(&mut self, clone: RscId, instance: RscId, all: bool) {
         for id in self.rscs[clone].as_dependent.clone() {
             let score = self.colocations[id].score;

@@ -1,5 +1,5 @@
-//! Assigns the members of a group in order, and applies colocations that involve a group. The first member chooses the node, and the others
-//! follow through their implicit colocations.
+//! Assigns the members of a group in order, and applies colocations that involve a group. The first
+//! member chooses the node, and the others follow through their implicit colocations.
 
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
@@ -40,8 +40,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Hands the group's colocations to its members. The first member gets those in which the group is the dependent, and the last member
-    /// gets those in which it is the primary.
+    /// Hands the group's colocations to its members. The first member gets those in which the group
+    /// is the dependent, and the last member gets those in which it is the primary.
     fn copy_colocations_to_members(&mut self, group: RscId, members: &[RscId]) {
         if let (Some(&first), Some(&last)) = (members.first(), members.last()) {
             for id in self.rscs[group].as_dependent.clone() {
@@ -54,7 +54,8 @@ impl WorkingSet<'_> {
         self.extend_to_managed(group, members);
     }
 
-    /// An unmanaged member stays where it is, so the group's mandatory colocations also apply to the next member.
+    /// An unmanaged member stays where it is, so the group's mandatory colocations also apply to
+    /// the next member.
     fn extend_to_managed(&mut self, group: RscId, members: &[RscId]) {
         let unmanaged = members
             .iter()
@@ -111,8 +112,8 @@ impl WorkingSet<'_> {
         let members = self.children(primary);
         let mandatory = self.colocations[id].score >= INFINITY;
         if self.rscs[primary].group_colocated {
-            // A mandatory dependent needs the whole group to run, so it follows the last member. For other dependents, the first member is
-            // enough.
+            // A mandatory dependent needs the whole group to run, so it follows the last member.
+            // For other dependents, the first member is enough.
             let end = if mandatory {
                 members.last()
             } else {

@@ -1,11 +1,13 @@
-//! Reproduces the iteration order of the `GLib` hash table in which Pacemaker keeps a resource's nodes.
+//! Reproduces the iteration order of the `GLib` hash table in which Pacemaker keeps a resource's
+//! nodes.
 //!
-//! When nodes are compared by capacity, this order breaks ties, so matching Pacemaker's decisions requires it.
+//! When nodes are compared by capacity, this order breaks ties, so matching Pacemaker's decisions
+//! requires it.
 
 use alloc::vec::Vec;
 
-/// Returns the indices of `ids` in the order in which a `GLib` hash table would iterate over them. With more than seven ids, the result may
-/// differ from the real order if hashes collide.
+/// Returns the indices of `ids` in the order in which a `GLib` hash table would iterate over them.
+/// With more than seven ids, the result may differ from the real order if hashes collide.
 pub(super) fn hash_order(ids: &[&str]) -> Vec<usize> {
     let count = ids.len();
     let (size, prime) = SIZES

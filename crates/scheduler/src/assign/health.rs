@@ -1,6 +1,7 @@
-//! Applies node health. Health agents set node attributes whose names start with `#health` to `red`, `yellow`, `green` or a score.
-//! Depending on `node-health-strategy`, their sum counts like a location constraint of every
-//! resource on that node. So a group is charged once, and not once for each member.
+//! Applies node health. Health agents set node attributes whose names start with `#health` to
+//! `red`, `yellow`, `green` or a score. Depending on `node-health-strategy`, their sum counts like
+//! a location constraint of every resource on that node. So a group is charged once, and not once
+//! for each member.
 
 use alloc::vec;
 

@@ -1,7 +1,8 @@
 //! Collects the colocations that apply to a resource.
 //!
-//! In Pacemaker 3, these include the colocations of its group, clone or bundle, and of the other members of its group. The list is sorted,
-//! because the result of an assignment depends on the order in which colocations are applied.
+//! In Pacemaker 3, these include the colocations of its group, clone or bundle, and of the other
+//! members of its group. The list is sorted, because the result of an assignment depends on the
+//! order in which colocations are applied.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -20,7 +21,8 @@ pub(crate) enum Side {
 }
 
 impl WorkingSet<'_> {
-    /// Returns the colocations in which the resource is on this `side`, in the order in which they are applied.
+    /// Returns the colocations in which the resource is on this `side`, in the order in which they
+    /// are applied.
     pub(crate) fn colocations_of(&self, rsc: RscId, side: Side) -> Vec<ColocationId> {
         let own = self.own_colocations(rsc, side);
         if !self.rules.colocations_are_inherited() {
@@ -38,14 +40,15 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adds to `list` the colocations that `heir` inherits from `rsc`, which is `heir` itself, one of its ancestors, or a member of its
-    /// group.
+    /// Adds to `list` the colocations that `heir` inherits from `rsc`, which is `heir` itself, one
+    /// of its ancestors, or a member of its group.
     fn inherit(&self, rsc: RscId, heir: RscId, side: Side, list: &mut Vec<ColocationId>) {
         let r = &self.rscs[rsc];
         let own = self.own_colocations(rsc, side);
         match r.kind {
             Kind::Primitive if rsc != heir => {
-                // Only configured colocations are inherited from another member, not the implicit ones within the group.
+                // Only configured colocations are inherited from another member, not the implicit
+                // ones within the group.
                 let configured = |id: &&ColocationId| self.colocations[**id].id.is_some();
                 for id in own.iter().filter(configured) {
                     self.insert(list, *id, side);
@@ -81,8 +84,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the member that represents its group in a colocation: the first member if the group is the dependent, and the last if it is
-    /// the primary.
+    /// Returns the member that represents its group in a colocation: the first member if the group
+    /// is the dependent, and the last if it is the primary.
     fn end_of(&self, group: RscId, side: Side) -> Option<RscId> {
         let members = &self.rscs[group].children;
         match side {
@@ -91,16 +94,16 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if a member before `member` is unmanaged. An unmanaged member can't move, so it can't pass the group's colocations on
-    /// to the later members.
+    /// Returns true if a member before `member` is unmanaged. An unmanaged member can't move, so it
+    /// can't pass the group's colocations on to the later members.
     fn follows_unmanaged(&self, group: RscId, member: RscId) -> bool {
         let members = self.rscs[group].children.iter();
         let mut earlier = members.take_while(|m| **m != member);
         earlier.any(|m| !self.rscs[*m].managed)
     }
 
-    /// Returns true if `rsc` inherits the bundle's colocations. The containers always do, and the resource inside does while its roles are
-    /// being chosen.
+    /// Returns true if `rsc` inherits the bundle's colocations. The containers always do, and the
+    /// resource inside does while its roles are being chosen.
     fn stands_for_bundle(&self, bundle: RscId, rsc: RscId) -> bool {
         let r = &self.rscs[bundle];
         if r.replicas.iter().any(|replica| replica.container == rsc) {
@@ -117,7 +120,8 @@ impl WorkingSet<'_> {
         self.rscs[rsc].parent == Some(clone) && !self.rscs[rsc].awaits_assignment
     }
 
-    /// Inserts a colocation into a list that is sorted by the importance of the resource on the other side.
+    /// Inserts a colocation into a list that is sorted by the importance of the resource on the
+    /// other side.
     pub(super) fn insert(&self, list: &mut Vec<ColocationId>, id: ColocationId, side: Side) {
         let other = |id: ColocationId| match side {
             Side::Dependent => self.colocations[id].primary,
@@ -128,7 +132,8 @@ impl WorkingSet<'_> {
         list.insert(at, id);
     }
 
-    /// Orders resources by descending priority. Among equals, bundles and clones come before groups and primitives.
+    /// Orders resources by descending priority. Among equals, bundles and clones come before groups
+    /// and primitives.
     fn by_importance(&self, a: RscId, b: RscId) -> Ordering {
         let (x, y) = (&self.rscs[a], &self.rscs[b]);
         y.priority

@@ -1,7 +1,7 @@
 //! Sorts the instances of a clone into the order in which they are placed.
 //!
-//! If fewer instances can run than before, those at the end of this order are stopped. Healthy instances on good nodes therefore come
-//! first.
+//! If fewer instances can run than before, those at the end of this order are stopped. Healthy
+//! instances on good nodes therefore come first.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;

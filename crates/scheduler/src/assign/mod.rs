@@ -1,8 +1,9 @@
 //! Chooses a node and a role for every resource.
 //!
-//! Each resource has a table of scores, one per allowed node. Locations, stickiness and failures set the initial scores. Colocations then
-//! adjust them: a colocation's primary is placed first, and its dependent follows. The node with the highest score wins, and a node with a
-//! negative score is never used.
+//! Each resource has a table of scores, one per allowed node. Locations, stickiness and failures
+//! set the initial scores. Colocations then adjust them: a colocation's primary is placed first,
+//! and its dependent follows. The node with the highest score wins, and a node with a negative
+//! score is never used.
 
 mod base;
 mod bundle;
@@ -49,7 +50,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Assigns a resource of any kind, after those it depends on. Returns its node, if it has a single one.
+    /// Assigns a resource of any kind, after those it depends on. Returns its node, if it has a
+    /// single one.
     pub(crate) fn assign(&mut self, rsc: RscId, prefer: Option<NodeId>) -> Option<NodeId> {
         match self.rscs[rsc].kind {
             Kind::Primitive => self.assign_primitive(rsc, prefer),

@@ -1,7 +1,7 @@
 //! Chooses the best node for a primitive from its table of scores, and records the assignment.
 //!
-//! The highest score wins. Ties are broken by free capacity, the number of resources already assigned, the current node, and the name,
-//! depending on `placement-strategy`.
+//! The highest score wins. Ties are broken by free capacity, the number of resources already
+//! assigned, the current node, and the name, depending on `placement-strategy`.
 
 use alloc::vec::Vec;
 use core::cmp::{Ordering, Reverse};
@@ -21,7 +21,8 @@ impl WorkingSet<'_> {
     ) -> Vec<(NodeId, Score)> {
         let mut nodes: Vec<(NodeId, Score)> = table.iter().collect();
         if self.config.strategy == PlacementStrategy::Balanced {
-            // Nodes may each have more of a different capacity, so the comparison isn't transitive. Start from Pacemaker's order.
+            // Nodes may each have more of a different capacity, so the comparison isn't transitive.
+            // Start from Pacemaker's order.
             let order = self.in_table_order(table).into_iter().rev();
             nodes = order.filter_map(|n| Some((n, table.get(n)?))).collect();
         }
@@ -100,7 +101,8 @@ impl WorkingSet<'_> {
             .min_by(|a, b| self.compare_nodes(*a, *b, current))
     }
 
-    /// Assigns the resource to the chosen node, unless that node has a negative score or is unavailable.
+    /// Assigns the resource to the chosen node, unless that node has a negative score or is
+    /// unavailable.
     fn assign_if_usable(&mut self, rsc: RscId, chosen: Option<(NodeId, Score)>) {
         let node = match chosen {
             Some((node, score)) => {
@@ -134,7 +136,8 @@ impl WorkingSet<'_> {
                 return;
             }
             self.set_next_role(rsc, Role::Stopped);
-            // The resource has nowhere to run, so its existing stops become required, and its starts and monitors can't run.
+            // The resource has nowhere to run, so its existing stops become required, and its
+            // starts and monitors can't run.
             for a in self.rscs[rsc].actions.clone() {
                 let action = &mut self.actions[a];
                 if action.is("stop") {

@@ -1,20 +1,23 @@
 //! Lets dependents influence where their primary is placed.
 //!
-//! Before a primary is assigned, the scores of its dependents are added to its own, scaled by the colocation's score as a fraction of
-//! `INFINITY`. The primary thus prefers a node on which its dependents can run too.
+//! Before a primary is assigned, the scores of its dependents are added to its own, scaled by the
+//! colocation's score as a fraction of `INFINITY`. The primary thus prefers a node on which its
+//! dependents can run too.
 
 use super::inherited::Side;
 use crate::arena::{ColocationId, NodeId, RscId};
 use crate::cib::{INFINITY, Score, score};
 use crate::state::{Kind, Table, WorkingSet};
 
-/// A temporary marker for a positive score that a dependent's preference would have made negative. It is later replaced by 1.
+/// A temporary marker for a positive score that a dependent's preference would have made negative.
+/// It is later replaced by 1.
 const WOULD_BE_NEGATIVE: Score = -INFINITY * 100;
 
 /// Options for adding preferences.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct MergeOptions {
-    /// If true, a dependent can't make a score negative. It can lower a positive score to 1, but not ban the node.
+    /// If true, a dependent can't make a score negative. It can lower a positive score to 1, but
+    /// not ban the node.
     pub(crate) nonnegative: bool,
     /// If true, a dependent's preferences are ignored when they would leave no available node.
     pub(crate) revocable: bool,
@@ -28,7 +31,8 @@ impl MergeOptions {
     };
 }
 
-/// The chain of colocations through which a dependent's preferences reach the resource that is being placed.
+/// The chain of colocations through which a dependent's preferences reach the resource that is
+/// being placed.
 #[derive(Clone, Copy)]
 pub(crate) struct PreferencePath {
     /// The last colocation in the chain, which leads to the dependent whose scores are added.
@@ -93,7 +97,8 @@ impl WorkingSet<'_> {
         if self.rules.colocations_are_inherited() {
             return;
         }
-        // Also add the dependents of the last member, which include the group's own dependents once the group is being assigned.
+        // Also add the dependents of the last member, which include the group's own dependents once
+        // the group is being assigned.
         if let Some(&last) = self.rscs[rsc].children.last()
             && self.any_available(table)
         {
@@ -130,8 +135,8 @@ impl WorkingSet<'_> {
                 path.factor.signum()
             };
             let factor = before * fraction(c.score);
-            // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even if the first colocation of the chain is
-            // mandatory.
+            // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even if the
+            // first colocation of the chain is mandatory.
             let mut path = path.extended_by(id, factor);
             path.options.revocable |= !self.rules.chains_weaken_preferences();
             self.add_preferences(c.dependent, table, path);
@@ -161,7 +166,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if the primary should give up a node for a dependent that must stay apart from it and has no other node.
+    /// Returns true if the primary should give up a node for a dependent that must stay apart from
+    /// it and has no other node.
     fn should_yield_node(&self, path: PreferencePath, avoided: Score) -> bool {
         let c = &self.colocations[path.colocation];
         let usable = self.rscs[c.dependent].allowed.iter();
@@ -171,8 +177,9 @@ impl WorkingSet<'_> {
             && usable.filter(|(_, score)| *score >= 0).count() == 1
     }
 
-    /// If the colocation `id` explicitly names `rsc`, a later member of a group, returns its scores plus the group's locations, which
-    /// normally only the first member gets. Otherwise returns `None`.
+    /// If the colocation `id` explicitly names `rsc`, a later member of a group, returns its scores
+    /// plus the group's locations, which normally only the first member gets. Otherwise returns
+    /// `None`.
     fn with_group_locations(&self, rsc: RscId, id: ColocationId) -> Option<Table> {
         let c = &self.colocations[id];
         let group = self.rscs[rsc].parent?;
@@ -234,7 +241,8 @@ pub(crate) fn fraction(score: Score) -> f32 {
     score as f32 / INFINITY as f32
 }
 
-/// Multiplies a score by a factor. Rounds half away from zero; the result is 0 only if one of them is.
+/// Multiplies a score by a factor. Rounds half away from zero; the result is 0 only if one of them
+/// is.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,

@@ -1,6 +1,8 @@
-//! Assigns a primitive: applies its colocations, limits its role, and lets the module `pick` choose its node.
+//! Assigns a primitive: applies its colocations, limits its role, and lets the module `pick` choose
+//! its node.
 //!
-//! The primaries of its colocations are assigned first, by recursion. The flag `allocating` breaks cycles.
+//! The primaries of its colocations are assigned first, by recursion. The flag `allocating` breaks
+//! cycles.
 
 use super::inherited::Side;
 use super::preferences::{MergeOptions, PreferencePath};
@@ -32,7 +34,8 @@ impl WorkingSet<'_> {
         self.apply_colocations(rsc);
         self.with_cause(rsc, |_| Cause::Stopped, |c| c.limit_next_role(rsc));
         self.record_scores("pcmk__primitive_assign", rsc);
-        // Without a fence device a failure couldn't be recovered safely, so nothing is started or stopped.
+        // Without a fence device a failure couldn't be recovered safely, so nothing is started or
+        // stopped.
         if self.config.stonith && !self.have_fence_device {
             self.rscs[rsc].managed = false;
         }
@@ -53,7 +56,8 @@ impl WorkingSet<'_> {
         self.rscs[rsc].assigned
     }
 
-    /// Applies the colocations in which the resource is the dependent, and then adds the preferences of its own dependents.
+    /// Applies the colocations in which the resource is the dependent, and then adds the
+    /// preferences of its own dependents.
     fn apply_colocations(&mut self, rsc: RscId) {
         let all: fn(Score) -> bool = |_| true;
         let mandatory: fn(Score) -> bool = |score| score.abs() >= INFINITY;
@@ -98,7 +102,8 @@ impl WorkingSet<'_> {
         };
         self.with_cause(rsc, cause, |c| {
             c.apply_colocation(rsc, primary, id, true);
-            // An optional anti-colocation, or one that only concerns promotion, must not keep the resource from running.
+            // An optional anti-colocation, or one that only concerns promotion, must not keep the
+            // resource from running.
             if let Some(saved) = saved
                 && !c.any_available(&c.rscs[rsc].allowed)
             {
@@ -118,7 +123,8 @@ impl WorkingSet<'_> {
         self.with_cause(rsc, cause, |c| c.add_preferences_to(rsc, dependent, path));
     }
 
-    /// Bans a resource that must be stopped from all nodes, and keeps a frozen resource from taking a higher role.
+    /// Bans a resource that must be stopped from all nodes, and keeps a frozen resource from taking
+    /// a higher role.
     fn limit_next_role(&mut self, rsc: RscId) {
         let r = &self.rscs[rsc];
         if r.next_role == Role::Stopped {

@@ -1,7 +1,8 @@
 //! Decides which instances of a promotable clone are promoted.
 //!
-//! The agent on each node sets a promotion score as the node attribute `master-NAME`. Constraints on the promoted role adjust it, and the
-//! instances with the highest results are promoted, up to `promoted-max`.
+//! The agent on each node sets a promotion score as the node attribute `master-NAME`. Constraints
+//! on the promoted role adjust it, and the instances with the highest results are promoted, up to
+//! `promoted-max`.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -16,7 +17,8 @@ use crate::sort::merge_sort;
 use crate::state::{Colocation, NoQuorumPolicy, Role, WorkingSet};
 
 impl WorkingSet<'_> {
-    /// Adds each positive promotion score to the node's score, so that instances prefer nodes on which they can be promoted.
+    /// Adds each positive promotion score to the node's score, so that instances prefer nodes on
+    /// which they can be promoted.
     pub(super) fn add_promotion_scores(&mut self, clone: RscId) {
         for child in self.children(clone) {
             for node in self.rscs[child].allowed.nodes() {
@@ -64,7 +66,8 @@ impl WorkingSet<'_> {
         })
     }
 
-    /// Returns an attribute of a node. With `container-attribute-target=host`, a guest node uses the attributes of its host.
+    /// Returns an attribute of a node. With `container-attribute-target=host`, a guest node uses
+    /// the attributes of its host.
     fn node_attribute(&self, node: NodeId, rsc: RscId, name: &str) -> Option<&str> {
         let on_host = self.rscs[rsc].meta("container-attribute-target") == Some("host");
         if on_host {
@@ -191,7 +194,8 @@ impl WorkingSet<'_> {
         if !r.managed {
             return (self.role(child, true) == Role::Promoted).then_some(node);
         }
-        // The priority is checked for the instance as a whole, not for the members of a group instance.
+        // The priority is checked for the instance as a whole, not for the members of a group
+        // instance.
         let unfit = r.parent == Some(clone) && (r.priority < 0 || r.promotion_rank < 0);
         if unfit || !self.available(node) {
             return None;
@@ -211,7 +215,8 @@ impl WorkingSet<'_> {
         container.is_some_and(|c| self.location(c, false).is_none())
     }
 
-    /// Computes an instance's priority for promotion from its promotion score, locations and colocations.
+    /// Computes an instance's priority for promotion from its promotion score, locations and
+    /// colocations.
     fn set_promotion_priority(&mut self, clone: RscId, child: RscId) {
         let node = self.location(child, false);
         let next = self.role(child, false);
@@ -348,7 +353,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies a colocation with a role of a promotable clone to the scores of a dependent that has no node yet.
+    /// Applies a colocation with a role of a promotable clone to the scores of a dependent that has
+    /// no node yet.
     pub(super) fn colocate_with_role(
         &mut self,
         dependent: RscId,
@@ -392,7 +398,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies a colocation between two roles to the dependent's promotion priority. Returns the adjustment.
+    /// Applies a colocation between two roles to the dependent's promotion priority. Returns the
+    /// adjustment.
     pub(super) fn colocate_role_with_role(
         &mut self,
         dependent: RscId,
@@ -412,7 +419,8 @@ impl WorkingSet<'_> {
         by
     }
 
-    /// Returns the primary's instance with the required role that is in the same place as the dependent.
+    /// Returns the primary's instance with the required role that is in the same place as the
+    /// dependent.
     fn colocated_instance(
         &self,
         dependent: RscId,

@@ -1,6 +1,7 @@
 //! Placement by capacity. Nodes have capacities such as memory, and resources need amounts of them.
 //!
-//! Unless `placement-strategy` is `default`, a node without enough free capacity for a resource and those that must run with it is banned.
+//! Unless `placement-strategy` is `default`, a node without enough free capacity for a resource and
+//! those that must run with it is banned.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -58,8 +59,9 @@ impl WorkingSet<'_> {
             .all(|(name, amount)| *amount <= capacity.get(name).copied().unwrap_or(0))
     }
 
-    /// Bans the nodes that lack the capacity for the resource and all resources that must run with it. If no node has that much, only the
-    /// resource's own needs count, and the node with the most free capacity is returned as the preferred one.
+    /// Bans the nodes that lack the capacity for the resource and all resources that must run with
+    /// it. If no node has that much, only the resource's own needs count, and the node with the
+    /// most free capacity is returned as the preferred one.
     pub(super) fn ban_full_nodes(&mut self, rsc: RscId) -> Option<NodeId> {
         if self.config.strategy == PlacementStrategy::Default {
             return None;
@@ -101,7 +103,8 @@ impl WorkingSet<'_> {
         most
     }
 
-    /// Returns the nodes of a table in the order in which Pacemaker compares their capacities. Among equal nodes, the first wins.
+    /// Returns the nodes of a table in the order in which Pacemaker compares their capacities.
+    /// Among equal nodes, the first wins.
     pub(super) fn in_table_order(&self, table: &Table) -> Vec<NodeId> {
         let nodes = table.nodes();
         let ids: Vec<&str> = nodes.iter().map(|n| &*self.nodes[*n].id).collect();
@@ -191,7 +194,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns the resource's own scores, plus those of the resources it depends on, multiplied by their factors.
+    /// Returns the resource's own scores, plus those of the resources it depends on, multiplied by
+    /// their factors.
     pub(super) fn merged_scores(&mut self, rsc: RscId) -> Table {
         let start = match self.rscs[rsc].kind {
             // The last member is colocated, directly or indirectly, with all others.

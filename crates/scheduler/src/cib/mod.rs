@@ -1,8 +1,10 @@
-//! Pacemaker's configuration, the cluster information base (CIB): the resources, their constraints, and the current status of the nodes. A
-//! [`Cib`] can be parsed from XML or built in Rust, and written as XML again.
+//! Pacemaker's configuration, the cluster information base (CIB): the resources, their constraints,
+//! and the current status of the nodes. A [`Cib`] can be parsed from XML or built in Rust, and
+//! written as XML again.
 //!
-//! This crate also defines what the texts in a configuration mean, so that the scheduler (`ringwright-scheduler`), the resource manager and
-//! the command line all interpret them alike. [`value`] parses booleans, scores and durations, and [`options`] lists the options with their
+//! This crate also defines what the texts in a configuration mean, so that the scheduler
+//! (`ringwright-scheduler`), the resource manager and the command line all interpret them alike.
+//! [`value`] parses booleans, scores and durations, and [`options`] lists the options with their
 //! defaults.
 
 pub mod agent;

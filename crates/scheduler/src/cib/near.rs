@@ -1,12 +1,13 @@
-//! Suggests similar names when the user has typed an unknown one. Error messages about resources, nodes and options append the suggestions.
+//! Suggests similar names when the user has typed an unknown one. Error messages about resources,
+//! nodes and options append the suggestions.
 
 /// Maximum number of suggestions.
 const SUGGESTIONS_MAX: usize = 4;
 /// Minimum similarity, from 0 to 1.
 const SIMILARITY_MIN: f64 = 0.6;
 
-/// Returns a suffix for an error message that lists the `known` names most similar to `name`, such as `; similar: web, web2`. Returns an
-/// empty string if no name is similar.
+/// Returns a suffix for an error message that lists the `known` names most similar to `name`, such
+/// as `; similar: web, web2`. Returns an empty string if no name is similar.
 pub fn suggest<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let similarity = |known: &str| {
         // Also compare without the first word, so that `timeout` finds `stonith-timeout`.

@@ -1,7 +1,9 @@
-//! Tables of the cluster options, the meta-attributes of resources, and the options of operations, with their allowed values.
+//! Tables of the cluster options, the meta-attributes of resources, and the options of operations,
+//! with their allowed values.
 //!
-//! The scheduler and the resource manager read cluster options through [`Cib::setting`], which applies the defaults. The command line
-//! validates new values with [`check_option`] and [`check_meta`].
+//! The scheduler and the resource manager read cluster options through [`Cib::setting`], which
+//! applies the defaults. The command line validates new values with [`check_option`] and
+//! [`check_meta`].
 
 use alloc::format;
 use alloc::string::String;
@@ -11,12 +13,14 @@ use self::Kind::{Bool, Interval, Lease, Number, OneOf, Percentage, ReadOnly, Tex
 use crate::cib::value::{Strictness, is_score, parse_bool, parse_duration, parse_score};
 use crate::cib::{Cib, NvSet, Score};
 
-/// The name of the cluster option that configures ringwright's leases. Resources have a meta-attribute with the same name.
+/// The name of the cluster option that configures ringwright's leases. Resources have a
+/// meta-attribute with the same name.
 pub const LEASE: &str = "ringwright-lease";
 /// The name of the cluster option that lets every quorate partition hold and take over leased
 /// resources, even if another partition may be quorate too.
 pub const ACCEPT_TWO_HOLDERS: &str = "ringwright-accept-two-holders";
-/// The longest lease that can be configured. After a node is cut off, no other node may take its address until the lease has expired.
+/// The longest lease that can be configured. After a node is cut off, no other node may take its
+/// address until the lease has expired.
 const LEASE_MAX: Duration = Duration::from_mins(10);
 
 const NO_TIMERS: &str = "the ring's own timers decide when a member or its answer is missing";
@@ -25,8 +29,8 @@ const NO_INPUTS: &str =
     "the scheduler's inputs are not saved; `ringwrightd --journal` records a node";
 const NO_LOCKS: &str = "resources are never locked to a node that was shut down";
 
-/// All cluster options with their defaults, sorted by name: those of Pacemaker 2.1.5 and 3.0.3 (`crm_attribute --list-options=cluster`),
-/// and ringwright's own.
+/// All cluster options with their defaults, sorted by name: those of Pacemaker 2.1.5 and 3.0.3
+/// (`crm_attribute --list-options=cluster`), and ringwright's own.
 #[rustfmt::skip]
 const OPTIONS: &[Row] = &[
     option("batch-limit", Number, "0"),
@@ -135,7 +139,8 @@ impl Row {
     }
 }
 
-/// The effective value of a cluster option: the configured value, or the default if that is missing or can't be parsed.
+/// The effective value of a cluster option: the configured value, or the default if that is missing
+/// or can't be parsed.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting<'a> {
     /// The value in the configuration, if the option is set.
@@ -176,7 +181,8 @@ impl<'a> Setting<'a> {
             .unwrap_or_default()
     }
 
-    /// Returns the value as a duration that must not be zero. A configured zero is replaced by the default.
+    /// Returns the value as a duration that must not be zero. A configured zero is replaced by the
+    /// default.
     #[must_use]
     pub fn period(self) -> Duration {
         let parse =
@@ -190,7 +196,8 @@ impl<'a> Setting<'a> {
         parse_score(self.text())
     }
 
-    /// Returns the value as a positive limit. Returns `None`, meaning no limit, if neither the value nor the default is above zero.
+    /// Returns the value as a positive limit. Returns `None`, meaning no limit, if neither the
+    /// value nor the default is above zero.
     #[must_use]
     pub fn limit(self) -> Option<usize> {
         self.parsed(|text| parse_score(text).try_into().ok().filter(|it| *it > 0))
@@ -204,10 +211,12 @@ impl<'a> Setting<'a> {
 }
 
 impl Cib {
-    /// Returns the configured value of a cluster option. If the option was renamed in Pacemaker 3.0.2, a value under the new name wins.
+    /// Returns the configured value of a cluster option. If the option was renamed in Pacemaker
+    /// 3.0.2, a value under the new name wins.
     ///
-    /// Sets with a rule are ignored. If several sets have the option, the order of precedence is Pacemaker's: the set
-    /// `cib-bootstrap-options`, then the set with the highest score, and among equal scores the last set.
+    /// Sets with a rule are ignored. If several sets have the option, the order of precedence is
+    /// Pacemaker's: the set `cib-bootstrap-options`, then the set with the highest score, and among
+    /// equal scores the last set.
     #[must_use]
     pub fn option(&self, name: &str) -> Option<&str> {
         new_name(name)
@@ -225,7 +234,8 @@ impl Cib {
         with.min_by_key(rank).and_then(|set| set.get(name))
     }
 
-    /// Returns the effective value of a cluster option, which is its default unless it is configured.
+    /// Returns the effective value of a cluster option, which is its default unless it is
+    /// configured.
     ///
     /// # Panics
     ///
@@ -236,7 +246,8 @@ impl Cib {
     }
 }
 
-/// Returns the new name of an option that was renamed in Pacemaker 3.0.2, or `None` for any other option.
+/// Returns the new name of an option that was renamed in Pacemaker 3.0.2, or `None` for any other
+/// option.
 #[must_use]
 pub fn new_name(name: &str) -> Option<&'static str> {
     Row::find(name)?.new_name
@@ -251,8 +262,8 @@ pub fn old_name(name: &str) -> Option<&'static str> {
         .map(|row| row.name)
 }
 
-/// Returns the reason why ringwright's daemon ignores a cluster option, meta-attribute or option of an operation. Returns `None` if it
-/// isn't ignored.
+/// Returns the reason why ringwright's daemon ignores a cluster option, meta-attribute or option of
+/// an operation. Returns `None` if it isn't ignored.
 pub(crate) fn unused(name: &str) -> Option<&'static str> {
     match name {
         "container-attribute-target"
@@ -274,7 +285,8 @@ enum Kind {
     Number,
     /// A whole number followed by `%`.
     Percentage,
-    /// A duration in whole seconds, minutes or hours, which is what pcs accepts for a cluster option.
+    /// A duration in whole seconds, minutes or hours, which is what pcs accepts for a cluster
+    /// option.
     Time,
     /// A duration with any documented unit or in ISO 8601 format, as used for operations.
     Interval,
@@ -443,7 +455,8 @@ pub fn meta_names() -> impl Iterator<Item = &'static str> {
     META.iter().map(|(name, _)| *name)
 }
 
-/// Checks a meta-attribute of a resource. Pacemaker accepts any value, and uses the default if it is invalid.
+/// Checks a meta-attribute of a resource. Pacemaker accepts any value, and uses the default if it
+/// is invalid.
 ///
 /// # Errors
 /// No meta-attribute has this name, or it doesn't accept the value.

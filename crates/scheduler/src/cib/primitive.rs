@@ -1,7 +1,9 @@
-//! Looks up primitives (resources with a single agent) in a configuration, with their agents and inherited meta-attributes.
+//! Looks up primitives (resources with a single agent) in a configuration, with their agents and
+//! inherited meta-attributes.
 //!
-//! The resource manager and the command line use these helpers for simple questions that don't need the scheduler. Rules aren't evaluated
-//! here: the crate `ringwright-scheduler` has the effective meta-attributes.
+//! The resource manager and the command line use these helpers for simple questions that don't need
+//! the scheduler. Rules aren't evaluated here: the crate `ringwright-scheduler` has the effective
+//! meta-attributes.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -11,11 +13,13 @@ use crate::cib::agent::{Agent, AgentError};
 use crate::cib::value::parse_bool;
 use crate::cib::{Cib, NvSet, Primitive, Resource};
 
-/// A primitive with the meta-attribute sets that apply to it: first the primitive's own sets, then its group's sets, then its clone's sets.
+/// A primitive with the meta-attribute sets that apply to it: first the primitive's own sets, then
+/// its group's sets, then its clone's sets.
 pub type WithMeta<'a> = (&'a Primitive, Vec<&'a [NvSet]>);
 
-/// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker never starts or stops such a member: its
-/// actions wait for the actions of the group or clone. Sets of meta-attributes that have a rule are not considered.
+/// Returns true if a primitive is marked as managed inside an unmanaged group or clone. Pacemaker
+/// never starts or stops such a member: its actions wait for the actions of the group or clone.
+/// Sets of meta-attributes that have a rule are not considered.
 pub fn is_inside_unmanaged_parent(cib: &Cib, sets: &[&[NvSet]]) -> bool {
     let is_unmanaged = |level: usize| {
         let flag = |name| {
@@ -94,7 +98,8 @@ pub fn base_id(id: &str) -> &str {
     id.split(':').next().unwrap_or(id)
 }
 
-/// Returns the agent of the primitive `id`; `None` if there is no such primitive, or its agent has no valid name.
+/// Returns the agent of the primitive `id`; `None` if there is no such primitive, or its agent has
+/// no valid name.
 #[must_use]
 pub fn agent_of(cib: &Cib, id: &str) -> Option<Agent> {
     let mut all = primitives(cib).into_iter();

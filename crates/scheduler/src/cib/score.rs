@@ -1,7 +1,7 @@
 //! Scores, with which Pacemaker expresses preferences, such as that of a resource for a node.
 //!
-//! A score is an integer from −1,000,000 to 1,000,000. The two limits stand for `-INFINITY` (must not) and `INFINITY` (must), and have
-//! their own rules of addition.
+//! A score is an integer from −1,000,000 to 1,000,000. The two limits stand for `-INFINITY` (must
+//! not) and `INFINITY` (must), and have their own rules of addition.
 
 use alloc::string::String;
 

@@ -1,23 +1,26 @@
 //! Parses the booleans, scores and durations in a configuration.
 //!
-//! All crates use these functions, so that a value means the same everywhere. The accepted forms were found by experiments with Pacemaker
-//! 2.1.5 and pcs 0.11.5.
+//! All crates use these functions, so that a value means the same everywhere. The accepted forms
+//! were found by experiments with Pacemaker 2.1.5 and pcs 0.11.5.
 
 use core::time::Duration;
 
 use crate::cib::score::{INFINITY, Score};
 use crate::cib::xml::Attrs;
 
-/// The longest duration that a configuration can set. Longer ones are capped, so that adding and multiplying durations can't overflow.
+/// The longest duration that a configuration can set. Longer ones are capped, so that adding and
+/// multiplying durations can't overflow.
 pub const TIME_MAX: Duration = Duration::from_hours(366 * 24);
 
-/// Which spellings of a duration are accepted. Each level accepts everything that the stricter levels below it accept, with the same
-/// meaning.
+/// Which spellings of a duration are accepted. Each level accepts everything that the stricter
+/// levels below it accept, with the same meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Strictness {
-    /// Everything that Pacemaker can read, such as `1.5` or `10 Seconds`. Use this to act on an existing configuration.
+    /// Everything that Pacemaker can read, such as `1.5` or `10 Seconds`. Use this to act on an
+    /// existing configuration.
     Lenient,
-    /// A whole number with a documented unit, or ISO 8601. The result must be 0 or at least a millisecond. Use this to validate new input.
+    /// A whole number with a documented unit, or ISO 8601. The result must be 0 or at least a
+    /// millisecond. Use this to validate new input.
     Documented,
     /// A whole number of seconds, minutes or hours, which is what pcs takes for a cluster option.
     Pcs,
@@ -71,8 +74,8 @@ pub fn is_true(s: Option<&str>) -> bool {
     s.and_then(parse_bool).unwrap_or(false)
 }
 
-/// Parses a score: a number, or `INFINITY` with or without a sign; anything else is 0. Names of health scores must be resolved
-/// first.
+/// Parses a score: a number, or `INFINITY` with or without a sign; anything else is 0. Names of
+/// health scores must be resolved first.
 #[must_use]
 pub fn parse_score(s: &str) -> Score {
     match s {
@@ -85,7 +88,8 @@ pub fn parse_score(s: &str) -> Score {
     }
 }
 
-/// Returns true for a whole number or `INFINITY`, with or without a sign: a text that [`parse_score`] reads completely.
+/// Returns true for a whole number or `INFINITY`, with or without a sign: a text that
+/// [`parse_score`] reads completely.
 #[must_use]
 pub fn is_score(s: &str) -> bool {
     let digits = s.strip_prefix(['+', '-']).unwrap_or(s);
@@ -118,7 +122,8 @@ pub fn version(s: &str) -> [u32; 3] {
     [(); 3].map(|()| parts.next().unwrap_or(0))
 }
 
-/// Parses a duration with a unit (default seconds) or in ISO 8601 format, and returns milliseconds; `None` if it is neither.
+/// Parses a duration with a unit (default seconds) or in ISO 8601 format, and returns milliseconds;
+/// `None` if it is neither.
 #[doc(hidden)]
 pub fn parse_ms(s: &str) -> Option<i64> {
     let s = s.trim();

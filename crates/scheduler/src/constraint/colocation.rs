@@ -1,4 +1,5 @@
-//! Expands a configured colocation constraint, which may have resource sets or tags, into colocations between pairs of resources.
+//! Expands a configured colocation constraint, which may have resource sets or tags, into
+//! colocations between pairs of resources.
 
 use alloc::vec::Vec;
 
@@ -93,7 +94,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Colocates the members of a sequential set: each with its neighbour if the score is positive, and otherwise every pair.
+    /// Colocates the members of a sequential set: each with its neighbour if the score is positive,
+    /// and otherwise every pair.
     fn colocate_within(&mut self, set: &ResourceSet, score: Score, shared: ConstraintSettings<'_>) {
         if !sequential(set) {
             return;
@@ -120,7 +122,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Colocates the set `one` with the set `two`. A sequential set is represented by one member, and any other set by all.
+    /// Colocates the set `one` with the set `two`. A sequential set is represented by one member,
+    /// and any other set by all.
     fn colocate_between(
         &mut self,
         one: &ResourceSet,

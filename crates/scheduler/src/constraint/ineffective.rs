@@ -1,7 +1,8 @@
 //! Finds the constraints that have no effect, and explains why.
 //!
-//! Pacemaker silently ignores a constraint that, for example, names an unknown resource. This module expands each constraint as the
-//! scheduler would, and examines the result. `ringwright place` and `ringwright constraint list` show the findings.
+//! Pacemaker silently ignores a constraint that, for example, names an unknown resource. This
+//! module expands each constraint as the scheduler would, and examines the result.
+//! `ringwright place` and `ringwright constraint list` show the findings.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -26,7 +27,8 @@ pub struct IneffectiveConstraint {
     pub reason: String,
     /// True if only one member of its resource sets is ignored, while the others take effect.
     pub partial: bool,
-    /// True if the constraint may take effect later without being changed, because it depends on the time, the nodes or the history.
+    /// True if the constraint may take effect later without being changed, because it depends on
+    /// the time, the nodes or the history.
     pub transient: bool,
 }
 
@@ -188,7 +190,8 @@ impl WorkingSet<'_> {
             "{name} is part of {}, which must be named instead",
             outer.attrs().id()
         );
-        // The primitive's name starts to work once an instance appears in a history; see `constraint_rsc`.
+        // The primitive's name starts to work once an instance appears in a history; see
+        // `constraint_rsc`.
         let mut transient = false;
         outer.visit_primitives(&mut |primitive| transient |= primitive.attrs.id() == plain);
         Some(Explanation { reason, transient })
@@ -286,7 +289,8 @@ impl WorkingSet<'_> {
             return Some(self.role_unreachable(l.rsc, l.role));
         }
         let free = l.nodes.iter().all(|(_, score)| *score == 0);
-        // With `symmetric-cluster=false`, even a score of 0 has an effect, because it allows the node.
+        // With `symmetric-cluster=false`, even a score of 0 has an effect, because it allows the
+        // node.
         let ineffective = free && l.discovery == Discovery::Always && self.config.symmetric;
         ineffective.then(|| Explanation::permanent("its score is 0"))
     }
@@ -314,7 +318,8 @@ impl WorkingSet<'_> {
             return None;
         };
         let mut explanation = self.role_unreachable(rsc, role);
-        // Pacemaker still lets the dependent's preferences influence the primary, whatever the role.
+        // Pacemaker still lets the dependent's preferences influence the primary, whatever the
+        // role.
         let (primary, dependent) = (&self.rscs[c.primary].id, &self.rscs[c.dependent].id);
         let more = format!("; at most, {primary} prefers the nodes that {dependent} prefers");
         explanation.reason.push_str(&more);
@@ -387,8 +392,8 @@ fn nonsequential_sets(sets: &[ResourceSet], otherwise: &'static str) -> &'static
     }
 }
 
-/// Combines the verdicts on the parts that a constraint expands to. Returns `None` if there are no parts, `Some(None)` if any part has an
-/// effect, and otherwise the first explanation.
+/// Combines the verdicts on the parts that a constraint expands to. Returns `None` if there are no
+/// parts, `Some(None)` if any part has an effect, and otherwise the first explanation.
 #[expect(clippy::option_option, reason = "no parts, or parts that count")]
 fn combine_verdicts(
     parts: impl Iterator<Item = Option<Explanation>>,

@@ -1,5 +1,5 @@
-//! Expands a configured location constraint into a list of nodes with scores for each resource that it names. Rules are evaluated here,
-//! once per node.
+//! Expands a configured location constraint into a list of nodes with scores for each resource that
+//! it names. Rules are evaluated here, once per node.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -41,7 +41,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Bans all resources from nodes of the type `ping`. Schema 4.0 turns such nodes into ordinary members, which must still run nothing.
+    /// Bans all resources from nodes of the type `ping`. Schema 4.0 turns such nodes into ordinary
+    /// members, which must still run nothing.
     pub(super) fn ban_ping_nodes(&mut self) {
         let nodes = &self.cib.nodes;
         for node in nodes.iter().filter(|n| n.attrs.get("type") == Some("ping")) {
@@ -81,8 +82,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Adds the locations of one resource. `extra` is the set or the constraint itself, either of which may have the role and
-    /// score.
+    /// Adds the locations of one resource. `extra` is the set or the constraint itself, either of
+    /// which may have the role and score.
     fn add_locations(&mut self, l: &cib::Location, extra: &Attrs, rsc: RscId, matched: &[String]) {
         let role = extra
             .get("role")
@@ -108,8 +109,8 @@ impl WorkingSet<'_> {
             return;
         }
         for rule in &l.rules {
-            // A rule with `role=Started` keeps that role, unlike a constraint. No resource has that next role yet, so the rule has no
-            // effect.
+            // A rule with `role=Started` keeps that role, unlike a constraint. No resource has that
+            // next role yet, so the rule has no effect.
             let rule_role = match rule.attrs.get("role").and_then(Role::parse) {
                 None | Some(Role::Unpromoted) => Role::Unknown,
                 Some(role) => role,

@@ -1,7 +1,7 @@
 //! Expands the configured constraints into the simple forms that the scheduler works with.
 //!
-//! Tags, templates, patterns, resource sets and rules are resolved here. What remains are locations for single resources, and colocations
-//! and orderings between pairs.
+//! Tags, templates, patterns, resource sets and rules are resolved here. What remains are locations
+//! for single resources, and colocations and orderings between pairs.
 
 mod colocation;
 mod ineffective;
@@ -57,8 +57,9 @@ impl WorkingSet<'_> {
 
     /// Returns the resource that the name `id` in a constraint refers to.
     ///
-    /// The name of the primitive inside an anonymous clone refers to the clone, but only once an instance appears in some node's history.
-    /// Until then the constraint has no effect, as in Pacemaker.
+    /// The name of the primitive inside an anonymous clone refers to the clone, but only once an
+    /// instance appears in some node's history. Until then the constraint has no effect, as in
+    /// Pacemaker.
     pub(crate) fn constraint_rsc(&self, id: &str) -> Option<RscId> {
         if let Some(&rsc) = self.rsc_ids.get(id) {
             if self.rscs[rsc].orphan && self.rscs[rsc].parent.is_none() {
@@ -113,7 +114,8 @@ impl WorkingSet<'_> {
         out
     }
 
-    /// If `first` or `second` is a tag or template, returns the two sides of the constraint as resource sets.
+    /// If `first` or `second` is a tag or template, returns the two sides of the constraint as
+    /// resource sets.
     fn tag_sets(
         &self,
         first: &str,

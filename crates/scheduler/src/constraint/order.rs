@@ -1,6 +1,8 @@
-//! Expands a configured order constraint, which may have resource sets or tags, into orderings between pairs of tasks.
+//! Expands a configured order constraint, which may have resource sets or tags, into orderings
+//! between pairs of tasks.
 //!
-//! A symmetrical constraint also yields the inverse ordering: if A starts before B, then B stops before A.
+//! A symmetrical constraint also yields the inverse ordering: if A starts before B, then B stops
+//! before A.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -88,7 +90,8 @@ impl WorkingSet<'_> {
         kind: OrderKind,
         symmetry: Symmetry,
     ) {
-        // With the deprecated `restart-type=restart`, the second resource restarts with the first even if the ordering is optional.
+        // With the deprecated `restart-type=restart`, the second resource restarts with the first
+        // even if the ordering is optional.
         let restarts = kind == OrderKind::Optional && self.rscs[then.0].restart_type;
         let mut flags = flags_of(kind, &first.1, symmetry);
         if restarts {
@@ -120,7 +123,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns how many instances of the clone `first` must have run before the second action, or 0 if all are needed.
+    /// Returns how many instances of the clone `first` must have run before the second action, or 0
+    /// if all are needed.
     fn needed_instances(&self, first: RscId, attrs: &Attrs) -> u32 {
         let r = &self.rscs[first];
         if r.kind != Kind::Clone {
@@ -136,7 +140,8 @@ impl WorkingSet<'_> {
         u32::from(!all)
     }
 
-    /// Orders `then` after at least `needed` instances of the clone `first`, by means of a pseudo action that counts them.
+    /// Orders `then` after at least `needed` instances of the clone `first`, by means of a pseudo
+    /// action that counts them.
     fn order_some_instances(
         &mut self,
         id: &str,
@@ -313,8 +318,8 @@ fn kind_of(attrs: &Attrs, default: Option<OrderKind>) -> OrderKind {
     }
 }
 
-/// Returns the flags for an ordering whose first task is `first`. They always include `OPTIONAL`, so `order_actions` treats a later
-/// constraint on the same two actions as a duplicate.
+/// Returns the flags for an ordering whose first task is `first`. They always include `OPTIONAL`,
+/// so `order_actions` treats a later constraint on the same two actions as a duplicate.
 fn flags_of(kind: OrderKind, first: &str, symmetry: Symmetry) -> OrderFlags {
     let more = match (kind, symmetry) {
         (OrderKind::Optional, _) => OrderFlags::NONE,

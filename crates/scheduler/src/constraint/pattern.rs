@@ -1,5 +1,6 @@
-//! Patterns in a configuration. Pacemaker compiles them with the C library, so they are POSIX extended regular expressions with GNU's
-//! escapes, which are translated here to the syntax of the `regex` crate.
+//! Patterns in a configuration. Pacemaker compiles them with the C library, so they are POSIX
+//! extended regular expressions with GNU's escapes, which are translated here to the syntax of the
+//! `regex` crate.
 
 use alloc::format;
 use alloc::string::String;
@@ -61,7 +62,8 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
     Regex::new(&translated).map_err(|_| INVALID)
 }
 
-/// Returns a letter that the pattern escapes as if it were a Perl class or anchor, such as `\d`. In POSIX it only matches itself.
+/// Returns a letter that the pattern escapes as if it were a Perl class or anchor, such as `\d`. In
+/// POSIX it only matches itself.
 pub(super) fn perl_escape(pattern: &str) -> Option<char> {
     let mut escapes = ['d', 'D', 'A', 'z', 'Z'].into_iter();
     escapes.find(|letter| pattern.contains(&format!("\\{letter}")))
@@ -100,7 +102,8 @@ fn translate_repetition(chars: &mut Chars<'_>) -> Option<String> {
     is_valid.then(|| format!("{zero}{bounds}}}"))
 }
 
-/// Translates what follows the `[` of a list of characters, up to its `]`. A backslash is an ordinary character there.
+/// Translates what follows the `[` of a list of characters, up to its `]`. A backslash is an
+/// ordinary character there.
 fn translate_bracket(chars: &mut Chars<'_>) -> Option<String> {
     let mut list = String::from("[");
     if chars.as_str().starts_with('^') {

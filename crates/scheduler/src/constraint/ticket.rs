@@ -1,5 +1,5 @@
-//! Applies ticket constraints. A resource that needs a ticket is banned from all nodes while the ticket isn't granted, and `loss-policy`
-//! says what happens if it is already running.
+//! Applies ticket constraints. A resource that needs a ticket is banned from all nodes while the
+//! ticket isn't granted, and `loss-policy` says what happens if it is already running.
 
 use alloc::vec::Vec;
 
@@ -88,7 +88,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies the loss policy to a running resource. `fits` is true if the resource has the role that the constraint is about.
+    /// Applies the loss policy to a running resource. `fits` is true if the resource has the role
+    /// that the constraint is about.
     fn ticket_lost(&mut self, rsc: RscId, t: &TicketConstraint, fits: bool) {
         match t.policy {
             LossPolicy::Stop => self.ban_everywhere(rsc),

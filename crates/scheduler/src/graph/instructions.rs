@@ -1,4 +1,5 @@
-//! Computes what the executor needs to run the agent for a step: its parameters, meta attributes and timeout.
+//! Computes what the executor needs to run the agent for a step: its parameters, meta attributes
+//! and timeout.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -11,15 +12,18 @@ use crate::cib::value::parse_ms;
 use crate::rule::date;
 use crate::state::{WorkingSet, digest};
 
-/// Instructions for an agent to carry out one action; created if [`Options::instructions`](crate::Options::instructions) is set.
+/// Instructions for an agent to carry out one action; created if
+/// [`Options::instructions`](crate::Options::instructions) is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Instructions {
     /// The resource's parameters for the node, with rules evaluated.
     pub parameters: BTreeMap<Text, Text>,
-    /// Meta attributes by their configured names: those of the operation, and those of the resource that an agent may need.
-    /// `start-delay` is in milliseconds, and `interval-origin` in seconds since 1970.
+    /// Meta attributes by their configured names: those of the operation, and those of the resource
+    /// that an agent may need. `start-delay` is in milliseconds, and `interval-origin` in seconds
+    /// since 1970.
     pub meta: BTreeMap<Text, Text>,
-    /// The operation's timeout in milliseconds. The default is 20 s, or 100 s for a systemd unit, because systemd itself waits 90 s.
+    /// The operation's timeout in milliseconds. The default is 20 s, or 100 s for a systemd unit,
+    /// because systemd itself waits 90 s.
     pub timeout_ms: u32,
     /// The digest recorded in the history as `op-digest`.
     pub digest: Text,

@@ -1,7 +1,7 @@
 //! The transition graph: the actions to execute, and which of them wait for which.
 //!
-//! This is the scheduler's main output. It contains only the actions that are required and can run, and refers to nodes and resources by
-//! name, so that the caller needs nothing else to execute it.
+//! This is the scheduler's main output. It contains only the actions that are required and can run,
+//! and refers to nodes and resources by name, so that the caller needs nothing else to execute it.
 
 mod instructions;
 mod notify_vars;
@@ -16,10 +16,12 @@ use crate::state::{OrderFlags, WorkingSet};
 
 pub use instructions::Instructions;
 
-/// The steps to execute and their dependencies. A step may run as soon as all steps in its [`waits_for`](Step::waits_for) are complete.
+/// The steps to execute and their dependencies. A step may run as soon as all steps in its
+/// [`waits_for`](Step::waits_for) are complete.
 #[derive(Clone, Debug, Default)]
 pub struct Graph {
-    /// The steps, in the order in which they were planned. Use [`Graph::sequence`] for an order in which they can be executed.
+    /// The steps, in the order in which they were planned. Use [`Graph::sequence`] for an order in
+    /// which they can be executed.
     pub steps: Vec<Step>,
 }
 
@@ -34,7 +36,8 @@ pub struct Step {
     pub interval_ms: u32,
     /// The resource, including the instance number.
     pub resource: Option<Text>,
-    /// The id under which a new history record for the resource is created. For an anonymous instance, it has no instance number.
+    /// The id under which a new history record for the resource is created. For an anonymous
+    /// instance, it has no instance number.
     pub history: Option<Text>,
     /// The id under which the resource appears in the existing history.
     pub recorded_id: Option<Text>,
@@ -44,9 +47,11 @@ pub struct Step {
     pub node: Option<Text>,
     /// For a fencing step, the method: `reboot`, `off` or `on`.
     pub fence: Option<String>,
-    /// True for a pseudo action, which executes nothing and only exists for other steps to wait for.
+    /// True for a pseudo action, which executes nothing and only exists for other steps to wait
+    /// for.
     pub pseudo: bool,
-    /// The exit code that the agent is expected to return: 0, or for a monitor 7 (not running) or 8 (promoted).
+    /// The exit code that the agent is expected to return: 0, or for a monitor 7 (not running) or 8
+    /// (promoted).
     pub expects: i32,
     /// Digest of the agent's parameters, if it is recorded to detect later changes.
     pub digest: Option<Text>,
@@ -54,15 +59,16 @@ pub struct Step {
     pub peer: Option<Text>,
     /// Indices in [`Graph::steps`] of the steps that must come first.
     pub waits_for: Vec<usize>,
-    /// The keys of actions that this step waits for, but that aren't in the graph because they can't run. If there are any, Pacemaker never
-    /// executes this step.
+    /// The keys of actions that this step waits for, but that aren't in the graph because they
+    /// can't run. If there are any, Pacemaker never executes this step.
     pub waits_for_unrunnable: Vec<String>,
     /// Instructions for the agent, if requested.
     pub instructions: Option<Instructions>,
 }
 
 impl Graph {
-    /// Returns the indices of all steps, each after the steps it waits for. Cycles are broken at their first step.
+    /// Returns the indices of all steps, each after the steps it waits for. Cycles are broken at
+    /// their first step.
     pub fn sequence(&self) -> Vec<usize> {
         let mut waiting: Vec<usize> = self.steps.iter().map(|s| s.waits_for.len()).collect();
         let mut successors: Vec<Vec<usize>> = alloc::vec![Vec::new(); self.steps.len()];
@@ -94,7 +100,8 @@ impl Graph {
 }
 
 impl Graph {
-    /// Returns the indices of steps that form a cycle: each waits for the next, and the last for the first. Empty if there is no cycle.
+    /// Returns the indices of steps that form a cycle: each waits for the next, and the last for
+    /// the first. Empty if there is no cycle.
     pub fn cycle(&self) -> Vec<usize> {
         let places = self.positions();
         // `sequence` broke a cycle wherever a step comes before a step that it waits for.
@@ -116,10 +123,11 @@ impl Graph {
         circle
     }
 
-    /// Returns the indices of the steps that Pacemaker would never execute, because they are in a cycle, wait for an action that can't run,
-    /// or wait for another such step.
+    /// Returns the indices of the steps that Pacemaker would never execute, because they are in a
+    /// cycle, wait for an action that can't run, or wait for another such step.
     ///
-    /// Pacemaker executes the other steps and then plans again. The next plan may or may not get stuck too.
+    /// Pacemaker executes the other steps and then plans again. The next plan may or may not get
+    /// stuck too.
     pub fn stuck(&self) -> Vec<usize> {
         let places = self.positions();
         let mut stuck = alloc::vec![false; self.steps.len()];
@@ -132,8 +140,9 @@ impl Graph {
         (0..self.steps.len()).filter(|step| stuck[*step]).collect()
     }
 
-    /// Removes the dependencies that make steps [`stuck`](Self::stuck), as ringwright's resource manager does. Each cycle is broken at its
-    /// first step, and no step waits for an action that can't run.
+    /// Removes the dependencies that make steps [`stuck`](Self::stuck), as ringwright's resource
+    /// manager does. Each cycle is broken at its first step, and no step waits for an action that
+    /// can't run.
     pub fn unstick(&mut self) {
         let places = self.positions();
         for (place, step) in self.steps.iter_mut().enumerate() {
@@ -191,7 +200,8 @@ impl WorkingSet<'_> {
         Graph { steps }
     }
 
-    /// Drops a migration's wait for free capacity if it would create a cycle, as when two resources migrate to each other's nodes.
+    /// Drops a migration's wait for free capacity if it would create a cycle, as when two resources
+    /// migrate to each other's nodes.
     fn break_load_cycles(&mut self) {
         for id in self.actions.ids().rev().collect::<Vec<_>>() {
             if !self.actions[id].is("migrate_to") {
@@ -231,7 +241,8 @@ impl WorkingSet<'_> {
         if let Some(rsc) = a.rsc {
             let recurring = a.interval_ms != 0;
             let r = &self.rscs[rsc];
-            // This also drops the pseudo actions of an unmanaged group or clone, so that a managed member gets stuck waiting for them.
+            // This also drops the pseudo actions of an unmanaged group or clone, so that a managed
+            // member gets stuck waiting for them.
             if !r.managed && !recurring && !a.is("monitor") && !a.is("cancel") {
                 return false;
             }
@@ -249,8 +260,8 @@ impl WorkingSet<'_> {
         n.online && (!n.unclean || n.pending)
     }
 
-    /// Returns the indices of the steps that an action waits for, and the keys of the actions that it waits for but that aren't in the
-    /// graph.
+    /// Returns the indices of the steps that an action waits for, and the keys of the actions that
+    /// it waits for but that aren't in the graph.
     fn waits(&self, id: ActionId, places: &BTreeMap<ActionId, usize>) -> (Vec<usize>, Vec<String>) {
         let mut inputs: BTreeMap<ActionId, OrderFlags> = BTreeMap::new();
         for wait in &self.actions[id].before {

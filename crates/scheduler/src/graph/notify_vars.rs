@@ -1,5 +1,5 @@
-//! Computes the `notify_…` variables for the agents of a clone with `notify=true`. They list which instances are active on which nodes, and
-//! which are about to start, stop, or change their role.
+//! Computes the `notify_…` variables for the agents of a clone with `notify=true`. They list which
+//! instances are active on which nodes, and which are about to start, stop, or change their role.
 
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -1,5 +1,5 @@
-//! Propagates a failure to start along mandatory colocations: if a primary can't be started or promoted, neither can the resources that
-//! must run with it.
+//! Propagates a failure to start along mandatory colocations: if a primary can't be started or
+//! promoted, neither can the resources that must run with it.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -22,7 +22,8 @@ pub(super) struct Block {
 }
 
 impl WorkingSet<'_> {
-    /// If the action is a start or promotion that can't run, returns the mandatory dependents of its resource.
+    /// If the action is a start or promotion that can't run, returns the mandatory dependents of
+    /// its resource.
     pub(super) fn dependents_to_block(&self, id: ActionId) -> Vec<Block> {
         let mut blocks = Vec::new();
         let action = &self.actions[id];

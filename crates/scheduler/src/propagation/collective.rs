@@ -1,7 +1,8 @@
 //! Propagation for the pseudo actions of groups, clones and bundles.
 //!
-//! The flags of such an action are derived from those of the members or instances, and an ordering's effect on it is passed down to them.
-//! Interleaved clones are ordered instance by instance instead.
+//! The flags of such an action are derived from those of the members or instances, and an
+//! ordering's effect on it is passed down to them. Interleaved clones are ordered instance by
+//! instance instead.
 
 use alloc::vec::Vec;
 
@@ -11,7 +12,8 @@ use crate::arena::{ActionId, NodeId, RscId};
 use crate::state::{Kind, OrderFlags, Role, WorkingSet, task};
 
 impl WorkingSet<'_> {
-    /// Returns an action's flags for an ordering; for a clone, those on the node of the other action.
+    /// Returns an action's flags for an ordering; for a clone, those on the node of the other
+    /// action.
     pub(super) fn flags_for_order(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
         let Some(rsc) = self.actions[id].rsc else {
             return self.own_flags(id);
@@ -35,8 +37,9 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns an action's flags, considering only `node` if one is given. For a group, clone or bundle, the flags are derived from the
-    /// actions of its parts, and the action itself is updated to match.
+    /// Returns an action's flags, considering only `node` if one is given. For a group, clone or
+    /// bundle, the flags are derived from the actions of its parts, and the action itself is
+    /// updated to match.
     pub(crate) fn flags(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
         let Some(rsc) = self.actions[id].rsc else {
             return self.own_flags(id);
@@ -65,7 +68,8 @@ impl WorkingSet<'_> {
         self.collective_flags(&containers, id, node)
     }
 
-    /// A group's action is required if any member's is. Its completion can't run if any member's action can't.
+    /// A group's action is required if any member's is. Its completion can't run if any member's
+    /// action can't.
     fn group_flags(&mut self, group: RscId, id: ActionId, node: Option<NodeId>) -> Flags {
         let mut flags = Flags {
             optional: true,
@@ -201,7 +205,8 @@ impl WorkingSet<'_> {
         changed
     }
 
-    /// Returns true if both are clones and the dependent one has `interleave` set: they are then ordered instance by instance.
+    /// Returns true if both are clones and the dependent one has `interleave` set: they are then
+    /// ordered instance by instance.
     fn interleaves(&self, first: ActionId, then: ActionId) -> bool {
         let (Some(first_rsc), Some(then_rsc)) = (self.actions[first].rsc, self.actions[then].rsc)
         else {
@@ -218,7 +223,8 @@ impl WorkingSet<'_> {
         crate::cib::value::is_true(self.rscs[decides].meta("interleave"))
     }
 
-    /// Orders each instance of the second clone after the instance of the first clone on the same node.
+    /// Orders each instance of the second clone after the instance of the first clone on the same
+    /// node.
     fn update_interleaved(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
         let Effect {
             first,
@@ -266,8 +272,8 @@ impl WorkingSet<'_> {
                 flags: self.flags(partner_action, node),
                 ..effect
             };
-            // Like Pacemaker, don't revisit the partner's action if it changes here. A live migration that is already planned thus stays
-            // one.
+            // Like Pacemaker, don't revisit the partner's action if it changes here. A live
+            // migration that is already planned thus stays one.
             changed.merge(self.update_part(step, next));
         }
         changed

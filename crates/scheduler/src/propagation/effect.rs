@@ -1,5 +1,5 @@
-//! Applies one ordering to its two actions. Each of its [`OrderFlags`] has its own effect, such as making the second action required or
-//! unrunnable.
+//! Applies one ordering to its two actions. Each of its [`OrderFlags`] has its own effect, such as
+//! making the second action required or unrunnable.
 
 use alloc::vec::Vec;
 
@@ -133,7 +133,8 @@ impl WorkingSet<'_> {
         changed
     }
 
-    /// Keeps an optional action in the graph if the other action is required and the ordering has a `KEEPS_*` flag.
+    /// Keeps an optional action in the graph if the other action is required and the ordering has a
+    /// `KEEPS_*` flag.
     fn keep_in_graph(
         &mut self,
         first: ActionId,
@@ -267,7 +268,8 @@ impl WorkingSet<'_> {
         ]
     }
 
-    /// Records that the action `cause` has changed the action `id`, unless `id` already has a reason.
+    /// Records that the action `cause` has changed the action `id`, unless `id` already has a
+    /// reason.
     fn record_cause(&mut self, id: ActionId, change: &'static str, cause: ActionId) {
         let same =
             self.actions[id].rsc.is_some() && self.actions[id].rsc == self.actions[cause].rsc;
@@ -310,8 +312,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies a one-way ordering: if `first` can't run, `then` is blocked, unless its resource is already in the state that `then` leads
-    /// to.
+    /// Applies a one-way ordering: if `first` can't run, `then` is blocked, unless its resource is
+    /// already in the state that `then` leads to.
     fn apply_asymmetric(&mut self, first: ActionId, then: ActionId) {
         let Some(rsc) = self.actions[then].rsc else {
             return;
@@ -336,7 +338,8 @@ impl WorkingSet<'_> {
         self.forbid(then, first);
     }
 
-    /// Ties a step of a live migration to the next: `first` can only run if `then` can be part of the migration.
+    /// Ties a step of a live migration to the next: `first` can only run if `then` can be part of
+    /// the migration.
     fn migrate_with(&mut self, first: ActionId, then: ActionId) {
         let later = &self.actions[then];
         let (runnable, required) = (later.runnable, !later.optional);

@@ -1,8 +1,10 @@
-//! Works out which actions are required and which can run, by propagating both properties along the orderings until nothing changes.
+//! Works out which actions are required and which can run, by propagating both properties along the
+//! orderings until nothing changes.
 //!
-//! For example, if a database must restart, a mandatory ordering makes the restart of its web server required too. If the database can't
-//! start, the web server's start becomes unrunnable. The traversal is depth first, with an explicit stack so that long chains can't
-//! overflow the call stack.
+//! For example, if a database must restart, a mandatory ordering makes the restart of its web
+//! server required too. If the database can't start, the web server's start becomes unrunnable. The
+//! traversal is depth first, with an explicit stack so that long chains can't overflow the call
+//! stack.
 
 mod block;
 mod collective;
@@ -40,14 +42,16 @@ impl Changed {
     }
 }
 
-/// The limit on the steps of one propagation. It is only reached if orderings contradict each other, so that the flags never settle.
+/// The limit on the steps of one propagation. It is only reached if orderings contradict each
+/// other, so that the flags never settle.
 const ROUNDS_MAX: usize = 2_000_000;
 
 /// An action whose orderings are being processed.
 struct Visit {
     /// The action whose incoming orderings are applied.
     then: ActionId,
-    /// The number of orderings still to apply. They are applied from the newest to the oldest; those added during the visit are left out.
+    /// The number of orderings still to apply. They are applied from the newest to the oldest;
+    /// those added during the visit are left out.
     left: usize,
     /// True if an ordering has changed the action during this visit.
     changed: bool,
@@ -68,7 +72,8 @@ enum Step {
 }
 
 impl WorkingSet<'_> {
-    /// Applies all orderings that end in an action, and then everything affected by the changes, depth first.
+    /// Applies all orderings that end in an action, and then everything affected by the changes,
+    /// depth first.
     pub(crate) fn update(&mut self, start: ActionId) {
         self.drain_stack(alloc::vec![Step::Begin(start)]);
     }
@@ -163,7 +168,8 @@ impl WorkingSet<'_> {
         next.extend(self.actions[action].after.iter().rev().copied());
     }
 
-    /// Returns the node of an action. For the start of a group, which has none itself, returns the node to which the group is assigned.
+    /// Returns the node of an action. For the start of a group, which has none itself, returns the
+    /// node to which the group is assigned.
     fn place_of(&self, id: ActionId) -> Option<NodeId> {
         let action = &self.actions[id];
         match action.rsc {
@@ -174,7 +180,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Applies the ordering at `index` among those that end in `then`. Actions that need another visit are added to `next`.
+    /// Applies the ordering at `index` among those that end in `then`. Actions that need another
+    /// visit are added to `next`.
     fn propagate_ordering(
         &mut self,
         then: ActionId,
@@ -211,7 +218,8 @@ impl WorkingSet<'_> {
         {
             first = self.expand_first(first);
         }
-        // The first action belongs to a group or clone, so wait for its completion instead, and disable the original ordering.
+        // The first action belongs to a group or clone, so wait for its completion instead, and
+        // disable the original ordering.
         if first != wait.action {
             let is_new = self.order_actions(first, then, wait.flags);
             if is_new {

@@ -1,4 +1,5 @@
-//! Evaluates the expressions that test a node attribute, such as `#uname eq n1` or `memory gt 4096`.
+//! Evaluates the expressions that test a node attribute, such as `#uname eq n1` or
+//! `memory gt 4096`.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -52,7 +53,8 @@ enum ComparisonType {
     Version,
 }
 
-/// Returns the type of a comparison: the one that is `written`, or else the one that Pacemaker infers from the operator and the values.
+/// Returns the type of a comparison: the one that is `written`, or else the one that Pacemaker
+/// infers from the operator and the values.
 fn kind(
     written: Option<&str>,
     op: &str,
@@ -93,7 +95,8 @@ fn compare(left: Option<&str>, right: Option<&str>, kind: ComparisonType) -> Ord
     }
 }
 
-/// Parses the integer that a text begins with, as C's `strtoll` does: `1.9` and `1kg` are 1. `None` if there is none, or it overflows.
+/// Parses the integer that a text begins with, as C's `strtoll` does: `1.9` and `1kg` are 1. `None`
+/// if there is none, or it overflows.
 fn integer(s: &str) -> Option<i64> {
     let s = s.trim_start();
     let digits = s.strip_prefix(['+', '-']).unwrap_or(s);

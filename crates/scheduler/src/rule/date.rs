@@ -1,5 +1,5 @@
-//! Parses the ISO 8601 dates in rules, and evaluates date expressions. [`next_date`] tells the resource manager when a rule may change its
-//! result, so that it can plan again then.
+//! Parses the ISO 8601 dates in rules, and evaluates date expressions. [`next_date`] tells the
+//! resource manager when a rule may change its result, so that it can plan again then.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,8 +33,9 @@ pub(super) fn test(context: &RuleContext<'_>, e: &DateExpression) -> bool {
     }
 }
 
-/// Returns the next time after `now` at which a date in a rule will have passed, which is one second after that date. Both times are in
-/// seconds since the Unix epoch. Returns `None` if no date is in the future.
+/// Returns the next time after `now` at which a date in a rule will have passed, which is one
+/// second after that date. Both times are in seconds since the Unix epoch. Returns `None` if no
+/// date is in the future.
 #[must_use]
 pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
     let mut dates = Vec::new();
@@ -119,7 +120,8 @@ fn month_length(year: i64, month: i64) -> i64 {
     days_from_civil(y, m, 1) - days_from_civil(year, month, 1)
 }
 
-/// Adds a duration to a time. If the resulting month is too short for the day, its last day is used.
+/// Adds a duration to a time. If the resulting month is too short for the day, its last day is
+/// used.
 fn add(time: i64, d: Period) -> i64 {
     let (year, month, day) = civil_from_days(time.div_euclid(86_400));
     let months = (year.saturating_mul(12) + month - 1)

@@ -1,6 +1,7 @@
 //! Evaluates rules, and merges sets of name-value pairs whose rules pass.
 //!
-//! A rule tests node attributes, the date, the resource's agent, or the operation. The [`RuleContext`] supplies these values.
+//! A rule tests node attributes, the date, the resource's agent, or the operation. The
+//! [`RuleContext`] supplies these values.
 
 mod attribute;
 pub(crate) mod date;
@@ -17,7 +18,8 @@ pub use date::next_date;
 /// Names and values after evaluating all rules.
 pub(crate) type Values = BTreeMap<Text, Text>;
 
-/// The context in which a rule is evaluated. Missing values are unknown, and comparisons with them fail.
+/// The context in which a rule is evaluated. Missing values are unknown, and comparisons with them
+/// fail.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RuleContext<'a> {
     /// The Pacemaker release whose behaviour is reproduced.
@@ -90,8 +92,9 @@ impl RuleContext<'_> {
 
     /// Merges the pairs of all sets whose rule passes into `values`.
     ///
-    /// The first value for a name wins. The set with the id `first_id` comes first, then the others by descending score, and among equal
-    /// scores the later set. The value `#default` removes a name.
+    /// The first value for a name wins. The set with the id `first_id` comes first, then the others
+    /// by descending score, and among equal scores the later set. The value `#default` removes a
+    /// name.
     pub(crate) fn merge(&self, values: &mut Values, sets: &[NvSet], first_id: Option<&str>) {
         let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|r| self.passes(r));
         let sets = sorted(sets, first_id).filter(applies);
@@ -136,7 +139,8 @@ fn sorted<'s>(
     order.into_iter()
 }
 
-/// Returns true if the expression has no attribute `key`, or if that attribute equals `actual`, ignoring case.
+/// Returns true if the expression has no attribute `key`, or if that attribute equals `actual`,
+/// ignoring case.
 fn attribute_matches(e: &Attrs, key: &str, actual: Option<&str>) -> bool {
     match e.get(key) {
         None => true,

@@ -1,5 +1,5 @@
-//! The scheduler's internal representation of actions and orderings. The module `action` creates them, `propagation` updates their flags,
-//! and `graph` exports those that are executed.
+//! The scheduler's internal representation of actions and orderings. The module `action` creates
+//! them, `propagation` updates their flags, and `graph` exports those that are executed.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -70,7 +70,8 @@ pub(crate) struct Action {
     pub(crate) always_in_graph: bool,
     /// True if the action can be part of a live migration.
     pub(crate) may_migrate: bool,
-    /// True if the action only needs `required_predecessors` of its predecessors to be runnable, not all of them.
+    /// True if the action only needs `required_predecessors` of its predecessors to be runnable,
+    /// not all of them.
     pub(crate) needs_only_some: bool,
     /// True if this recurring action must be started anew, although it is already running.
     pub(crate) reschedule: bool,
@@ -128,7 +129,8 @@ impl Endpoint {
     }
 }
 
-/// A requirement that one action comes before another, before it has been resolved to concrete actions.
+/// A requirement that one action comes before another, before it has been resolved to concrete
+/// actions.
 #[derive(Clone, Debug)]
 pub(crate) struct Ordering {
     /// The side that comes first.

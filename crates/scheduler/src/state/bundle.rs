@@ -1,7 +1,8 @@
 //! Expands a bundle into ordinary resources.
 //!
-//! Each replica gets a container and optionally an IP address. If the bundle has a resource inside, the replica also gets a guest node, a
-//! connection to that node, and an instance of a generated clone.
+//! Each replica gets a container and optionally an IP address. If the bundle has a resource inside,
+//! the replica also gets a guest node, a connection to that node, and an instance of a generated
+//! clone.
 
 use alloc::format;
 use alloc::rc::Rc;
@@ -111,7 +112,8 @@ impl<'a> WorkingSet<'a> {
             node: None,
         };
         if let (Some(child), Some(clone)) = (child, clone) {
-            // A replica's node has no capacity: what the resource inside needs is taken from the host of its container.
+            // A replica's node has no capacity: what the resource inside needs is taken from the
+            // host of its container.
             self.rscs[container].utilization = core::mem::take(&mut self.rscs[child].utilization);
             let node = self.bundle_node(&layout.node(number));
             let container_id = self.rscs[container].id.clone();

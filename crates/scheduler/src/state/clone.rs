@@ -1,5 +1,5 @@
-//! The limits and notification actions that only a clone has. They are kept apart from `Rsc`, so that the far more numerous primitives stay
-//! small.
+//! The limits and notification actions that only a clone has. They are kept apart from `Rsc`, so
+//! that the far more numerous primitives stay small.
 
 use crate::arena::ActionId;
 
@@ -14,7 +14,8 @@ pub(crate) struct CloneData {
     pub(crate) promoted_max: i32,
     /// `promoted-node-max`: the most promoted instances on one node.
     pub(crate) promoted_node_max: i32,
-    /// `interleave`: true if an instance only depends on the other clone's instance on its own node.
+    /// `interleave`: true if an instance only depends on the other clone's instance on its own
+    /// node.
     pub(crate) interleave: bool,
     /// `ordered`: true if the instances start one after another.
     pub(crate) ordered: bool,

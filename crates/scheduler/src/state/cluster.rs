@@ -110,7 +110,8 @@ pub(crate) struct ReasonLine {
     pub(crate) cause: Cause,
 }
 
-/// All data of one run of the scheduler: the configuration, the current state, and the decisions made so far.
+/// All data of one run of the scheduler: the configuration, the current state, and the decisions
+/// made so far.
 #[expect(
     clippy::struct_excessive_bools,
     reason = "facts that are independent of each other"
@@ -142,10 +143,11 @@ pub(crate) struct WorkingSet<'a> {
     pub(crate) top: Vec<RscId>,
     /// Resources by id.
     pub(crate) rsc_ids: BTreeMap<Text, RscId>,
-    /// A cache for looking up resources: the name and resource at each position of the previous node's history. The next node's history
-    /// mostly has the same order.
+    /// A cache for looking up resources: the name and resource at each position of the previous
+    /// node's history. The next node's history mostly has the same order.
     pub(crate) previous_history: Vec<(&'a Text, RscId)>,
-    /// The first instance of each anonymous clone's primitive, by its name without an instance number.
+    /// The first instance of each anonymous clone's primitive, by its name without an instance
+    /// number.
     pub(crate) history_names: BTreeMap<Text, RscId>,
     /// The state of each ticket, by name.
     pub(crate) tickets: BTreeMap<Text, TicketState>,
@@ -175,16 +177,18 @@ pub(crate) struct WorkingSet<'a> {
     pub(crate) scores: Option<Vec<ScoreLine>>,
     /// The recorded changes of scores; `None` if the caller didn't ask for them.
     pub(crate) reasons: Option<Vec<ReasonLine>>,
-    /// Each history that was matched to a resource: the node, the resource, the index of the node's status, and the index within its
-    /// history.
+    /// Each history that was matched to a resource: the node, the resource, the index of the node's
+    /// status, and the index within its history.
     pub(crate) histories: Vec<(NodeId, RscId, usize, usize)>,
     /// Configured features that are not supported.
     pub(crate) unsupported: Vec<String>,
-    /// Containers of bundles that must be stopped because a resource inside has failed, each with the node of that failure.
+    /// Containers of bundles that must be stopped because a resource inside has failed, each with
+    /// the node of that failure.
     pub(crate) containers_to_stop: Vec<(RscId, NodeId)>,
     /// True once all resources have been assigned.
     pub(crate) assigned_all: bool,
-    /// True while an assignment is only a trial that may be undone. A resource that finds no node isn't marked as stopped then.
+    /// True while an assignment is only a trial that may be undone. A resource that finds no node
+    /// isn't marked as stopped then.
     pub(crate) tentative: bool,
 }
 
@@ -214,7 +218,8 @@ impl WorkingSet<'_> {
             .copied()
     }
 
-    /// Returns the outermost group or clone that contains the resource, or the resource itself. It stops below a bundle.
+    /// Returns the outermost group or clone that contains the resource, or the resource itself. It
+    /// stops below a bundle.
     pub(crate) fn outermost_group_or_clone(&self, rsc: RscId) -> RscId {
         let mut at = rsc;
         while let Some(parent) = self.rscs[at].parent {
@@ -226,7 +231,8 @@ impl WorkingSet<'_> {
         at
     }
 
-    /// Returns the top-level resource that contains the resource, which may be a bundle or the resource itself.
+    /// Returns the top-level resource that contains the resource, which may be a bundle or the
+    /// resource itself.
     pub(crate) fn top_parent(&self, rsc: RscId) -> RscId {
         let mut at = rsc;
         while let Some(parent) = self.rscs[at].parent {
@@ -274,7 +280,8 @@ impl WorkingSet<'_> {
         table.iter().any(|(n, s)| s >= 0 && self.available(n))
     }
 
-    /// Returns true for a guest node, which is a container or virtual machine that the cluster itself runs.
+    /// Returns true for a guest node, which is a container or virtual machine that the cluster
+    /// itself runs.
     pub(crate) fn is_guest(&self, node: NodeId) -> bool {
         let n = &self.nodes[node];
         n.is_remote()
@@ -295,8 +302,8 @@ impl WorkingSet<'_> {
         self.rscs[rsc].remote_node.is_some()
     }
 
-    /// Returns the node that counts as the resource's current one. During a live migration that is the source. If the resource needs no
-    /// fencing, a clean node is preferred.
+    /// Returns the node that counts as the resource's current one. During a live migration that is
+    /// the source. If the resource needs no fencing, a clean node is preferred.
     pub(crate) fn current_node(&self, rsc: RscId) -> Option<NodeId> {
         let r = &self.rscs[rsc];
         if r.kind != Kind::Primitive && r.running_on.is_empty() {
@@ -317,7 +324,8 @@ impl WorkingSet<'_> {
             .copied()
     }
 
-    /// Returns the number of nodes with an active instance: in total, and only those that are clean and online.
+    /// Returns the number of nodes with an active instance: in total, and only those that are clean
+    /// and online.
     pub(crate) fn active_counts(&self, rsc: RscId) -> (usize, usize) {
         let r = &self.rscs[rsc];
         let clean = r
@@ -365,7 +373,8 @@ impl WorkingSet<'_> {
             .unwrap_or(Role::Unknown)
     }
 
-    /// Returns the node where the resource is (`current`) or will be; `None` unless there is exactly one.
+    /// Returns the node where the resource is (`current`) or will be; `None` unless there is
+    /// exactly one.
     pub(crate) fn location(&self, rsc: RscId, current: bool) -> Option<NodeId> {
         let mut nodes = Vec::new();
         self.collect_locations(rsc, current, &mut nodes);
@@ -413,7 +422,8 @@ impl WorkingSet<'_> {
         r.blocked || r.children.iter().any(|c| self.is_any_blocked(*c))
     }
 
-    /// Records the current scores of a resource and its children under the name `step`, if scores were requested.
+    /// Records the current scores of a resource and its children under the name `step`, if scores
+    /// were requested.
     pub(crate) fn record_scores(&mut self, step: &'static str, rsc: RscId) {
         let Some(lines) = &mut self.scores else {
             return;

@@ -1,6 +1,8 @@
-//! Reads the settings of a bundle, and generates the primitives for its containers, IP addresses and connections.
+//! Reads the settings of a bundle, and generates the primitives for its containers, IP addresses
+//! and connections.
 //!
-//! Their parameters must match Pacemaker's exactly, because a different digest would look like a changed configuration and restart them.
+//! Their parameters must match Pacemaker's exactly, because a different digest would look like a
+//! changed configuration and restart them.
 
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -13,7 +15,8 @@ use crate::cib::{Bundle, Element, Operation, Primitive};
 
 /// Directory on the hosts for container logs.
 const LOGS: &str = "/var/log/pacemaker/bundles";
-/// The path of the key that authenticates connections. It is the same on the host and in the container.
+/// The path of the key that authenticates connections. It is the same on the host and in the
+/// container.
 const AUTH_KEY: &str = "/etc/pacemaker/authkey";
 /// Default command in a container with a resource.
 const REMOTE_DAEMON: &str = "/usr/sbin/pacemaker-remoted";

@@ -1,7 +1,7 @@
 //! Parameter digests, which reveal whether an operation was run with the current configuration.
 //!
-//! A history entry doesn't store the parameters, but an MD5 hash of them. This module computes the same hashes as Pacemaker, and compares
-//! them.
+//! A history entry doesn't store the parameters, but an MD5 hash of them. This module computes the
+//! same hashes as Pacemaker, and compares them.
 
 use alloc::format;
 use alloc::string::String;
@@ -76,8 +76,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true if the parameters differ only in secrets. Secrets are often masked in a file that is shared for inspection, so such a
-    /// difference alone is ignored.
+    /// Returns true if the parameters differ only in secrets. Secrets are often masked in a file
+    /// that is shared for inspection, so such a difference alone is ignored.
     fn only_private_changed(
         &self,
         rsc: RscId,
@@ -145,8 +145,8 @@ impl WorkingSet<'_> {
         Some(Text::from(digest(&params)))
     }
 
-    /// If the resource is a bundle's connection whose address is that of the container's host, returns the container. Its parameters aren't
-    /// known until the container has been assigned.
+    /// If the resource is a bundle's connection whose address is that of the container's host,
+    /// returns the container. Its parameters aren't known until the container has been assigned.
     pub(crate) fn awaits_host(&self, rsc: RscId) -> Option<RscId> {
         let r = &self.rscs[rsc];
         r.remote_node?;
@@ -156,7 +156,8 @@ impl WorkingSet<'_> {
         named.then_some(container)
     }
 
-    /// Returns the agent's parameters for an operation, and whether any are specific to this operation.
+    /// Returns the agent's parameters for an operation, and whether any are specific to this
+    /// operation.
     pub(crate) fn operation_params(
         &self,
         rsc: RscId,

@@ -1,4 +1,5 @@
-//! Sorts the entries of an operation history by age, and finds those that describe the resource since its last start.
+//! Sorts the entries of an operation history by age, and finds those that describe the resource
+//! since its last start.
 
 use alloc::format;
 use alloc::string::String;
@@ -8,7 +9,8 @@ use core::cmp::Ordering;
 use super::result::{rc, status};
 use crate::cib::HistoryEntry;
 
-/// Returns the entries, oldest first. Among entries of equal age, the last in the document comes first.
+/// Returns the entries, oldest first. Among entries of equal age, the last in the document comes
+/// first.
 pub(super) fn entries_by_age(ops: &[HistoryEntry]) -> Vec<&HistoryEntry> {
     let mut entries: Vec<&HistoryEntry> = ops.iter().rev().collect();
     // Comparison by age is not transitive if there are pending operations.
@@ -56,8 +58,8 @@ fn by_age(a: &HistoryEntry, b: &HistoryEntry) -> Ordering {
     }
 }
 
-/// Returns the indices of the last start and the last successful stop, or −1 for none. Without a start, a promotion, demotion or successful
-/// monitor counts as one.
+/// Returns the indices of the last start and the last successful stop, or −1 for none. Without a
+/// start, a promotion, demotion or successful monitor counts as one.
 pub(super) fn active_range(entries: &[&HistoryEntry]) -> (isize, isize) {
     let (mut start, mut stop, mut monitor, mut clone) = (-1, -1, -1, -1);
     for (i, e) in (0isize..).zip(entries) {
@@ -77,7 +79,8 @@ pub(super) fn active_range(entries: &[&HistoryEntry]) -> (isize, isize) {
     (start, stop)
 }
 
-/// Returns the entries since the last start, oldest first; none if the resource was stopped afterwards.
+/// Returns the entries since the last start, oldest first; none if the resource was stopped
+/// afterwards.
 pub(crate) fn active_entries(ops: &[HistoryEntry]) -> Vec<&HistoryEntry> {
     let mut entries = entries_by_age(ops);
     let (start, stop) = active_range(&entries);

@@ -1,5 +1,5 @@
-//! Reads fail counts from the node attributes, lets them expire after `failure-timeout`, and bans a resource from a node on which it has
-//! reached its `migration-threshold`.
+//! Reads fail counts from the node attributes, lets them expire after `failure-timeout`, and bans a
+//! resource from a node on which it has reached its `migration-threshold`.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -26,8 +26,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Returns the resource's fail count on the node, and the time of its last failure in seconds since the Unix epoch. With `effective`,
-    /// expired failures aren't counted.
+    /// Returns the resource's fail count on the node, and the time of its last failure in seconds
+    /// since the Unix epoch. With `effective`, expired failures aren't counted.
     pub(crate) fn fail_count(&self, rsc: RscId, node: NodeId, effective: bool) -> (Score, i64) {
         let attrs = &self.nodes[node].attrs;
         let name = self.fail_name(rsc);
@@ -66,7 +66,8 @@ impl<'a> WorkingSet<'a> {
         {
             for f in &self.rscs[rsc].resources_inside {
                 let r = &self.rscs[*f];
-                // A container's fail count includes those of the resources that run in it, but not those of its children.
+                // A container's fail count includes those of the resources that run in it, but not
+                // those of its children.
                 if r.parent == Some(rsc) {
                     continue;
                 }
@@ -80,8 +81,9 @@ impl<'a> WorkingSet<'a> {
 
     /// Returns true if the attribute name `key` is about this resource.
     ///
-    /// The name consists of `prefix`, the resource's `name`, an optional `:N`, and `#OPERATION_INTERVAL`. Before Pacemaker 1.1.17 it had no
-    /// operation; the document's feature set decides which form counts.
+    /// The name consists of `prefix`, the resource's `name`, an optional `:N`, and
+    /// `#OPERATION_INTERVAL`. Before Pacemaker 1.1.17 it had no operation; the document's feature
+    /// set decides which form counts.
     fn names_resource(&self, rsc: RscId, key: &str, prefix: &str, name: &str) -> bool {
         let Some(rest) = key.strip_prefix(prefix).and_then(|k| k.strip_prefix(name)) else {
             return false;
@@ -187,8 +189,8 @@ impl<'a> WorkingSet<'a> {
         expired
     }
 
-    /// If the resource has reached its migration threshold on the node, returns what must be banned there: the resource itself, or its
-    /// clone if that is anonymous.
+    /// If the resource has reached its migration threshold on the node, returns what must be banned
+    /// there: the resource itself, or its clone if that is anonymous.
     pub(crate) fn over_threshold(&self, rsc: RscId, node: NodeId) -> Option<RscId> {
         let r = &self.rscs[rsc];
         if r.migration_threshold == 0 || r.failure_ignored {

@@ -1,7 +1,8 @@
-//! Replays the operation history of each resource on each node, from the oldest entry to the newest.
+//! Replays the operation history of each resource on each node, from the oldest entry to the
+//! newest.
 //!
-//! The result is the resource's current role on the node, whether it has failed, and how to recover. The module `running` then draws the
-//! consequences.
+//! The result is the resource's current role on the node, whether it has failed, and how to
+//! recover. The module `running` then draws the consequences.
 
 use alloc::vec::Vec;
 
@@ -69,7 +70,8 @@ impl<'a> WorkingSet<'a> {
         }
         self.histories.push((node, rsc, place.0, place.1));
         let entries = entries_by_age(&history.ops);
-        // The role is determined anew for this node. Afterwards, the resource keeps the highest role that it has on any node.
+        // The role is determined anew for this node. Afterwards, the resource keeps the highest
+        // role that it has on any node.
         let saved = core::mem::replace(&mut self.rscs[rsc].role, Role::Unknown);
         let mut scan = HistoryScan {
             rsc,
@@ -94,7 +96,8 @@ impl<'a> WorkingSet<'a> {
         r.role = r.role.max(saved);
     }
 
-    /// Handles a `shutdown-lock`, which keeps a resource from moving while its node is shut down, for a limited time.
+    /// Handles a `shutdown-lock`, which keeps a resource from moving while its node is shut down,
+    /// for a limited time.
     fn read_lock(&mut self, rsc: RscId, node: NodeId, lock: &str) {
         let time = crate::cib::value::leading_integer(lock);
         if !self.config.shutdown_lock || time <= 0 {
@@ -139,7 +142,8 @@ impl<'a> WorkingSet<'a> {
         if !masked && (op.status == status::DONE || op.status == status::ERROR) {
             self.final_status(scan, &mut op, expired);
         }
-        // An expired failure is ignored. If it was that of a recurring monitor, the monitor is started anew.
+        // An expired failure is ignored. If it was that of a recurring monitor, the monitor is
+        // started anew.
         if expired && op.expected != op.rc && real == op.rc {
             let n = &self.nodes[scan.node];
             if entry.interval_ms == 0 {
@@ -171,7 +175,8 @@ impl<'a> WorkingSet<'a> {
         let probe = op.is_probe();
         let rsc = scan.rsc;
         match op.rc {
-            // A probe that finds the resource running hasn't failed, even though it expected otherwise.
+            // A probe that finds the resource running hasn't failed, even though it expected
+            // otherwise.
             rc::OK if probe && op.expected == rc::NOT_RUNNING => op.status = status::DONE,
             rc::NOT_RUNNING if probe || op.expected == op.rc || !self.rscs[rsc].managed => {
                 op.status = status::DONE;
@@ -235,7 +240,8 @@ impl<'a> WorkingSet<'a> {
                 self.ban_for_failure(scan, entry, Some(scan.node));
                 return self.apply_failure(scan, entry, op.rc, fail, role);
             }
-            // The executor wasn't connected to the remote node, so the connection must have failed, whatever its own history says.
+            // The executor wasn't connected to the remote node, so the connection must have failed,
+            // whatever its own history says.
             8 => {
                 if let Some(r) = self.nodes[scan.node]
                     .connection
@@ -289,8 +295,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Handles a probe that failed because the resource can't run on the node, for example because it isn't installed. The resource counts
-    /// as stopped, and the node is banned.
+    /// Handles a probe that failed because the resource can't run on the node, for example because
+    /// it isn't installed. The resource counts as stopped, and the node is banned.
     fn mask_probe_failure(&mut self, scan: &mut HistoryScan<'a>, entry: &'a HistoryEntry) {
         self.apply_success(scan, entry, rc::NOT_INSTALLED);
         self.ban_for_failure(scan, entry, Some(scan.node));
@@ -328,7 +334,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Gives the resource the lowest running role: `Unpromoted` in a promotable clone, and otherwise `Started`.
+    /// Gives the resource the lowest running role: `Unpromoted` in a promotable clone, and
+    /// otherwise `Started`.
     pub(super) fn set_active(&mut self, rsc: RscId) {
         let top = self.outermost_group_or_clone(rsc);
         self.rscs[rsc].role = if self.rscs[top].promotable {
@@ -455,7 +462,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Adds an optional action for each recurring operation that is still running, so that it isn't started again.
+    /// Adds an optional action for each recurring operation that is still running, so that it isn't
+    /// started again.
     fn recurring_history(&mut self, scan: &HistoryScan<'a>) {
         if !self.nodes[scan.node].online {
             return;

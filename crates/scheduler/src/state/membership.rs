@@ -1,5 +1,5 @@
-//! Determines from a node's status entry whether it is online, pending, or must be fenced. The conditions and the texts of the reasons are
-//! Pacemaker's.
+//! Determines from a node's status entry whether it is online, pending, or must be fenced. The
+//! conditions and the texts of the reasons are Pacemaker's.
 
 use super::NodeKind;
 use super::cluster::WorkingSet;
@@ -117,7 +117,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Returns true for a member of the ring whose controller hasn't joined within `node-pending-timeout`.
+    /// Returns true for a member of the ring whose controller hasn't joined within
+    /// `node-pending-timeout`.
     fn pending_timed_out(&self, times: &MembershipTimes) -> bool {
         let timeout = self.config.node_pending_timeout;
         let since = times.member.unwrap_or(0);

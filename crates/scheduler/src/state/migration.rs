@@ -1,7 +1,8 @@
 //! Interprets the history of live migrations that are in progress or were interrupted.
 //!
-//! A migration consists of `migrate_to` on the source, `migrate_from` on the target, and a stop on the source. The resource may be active
-//! on either node or both, depending on which of these have been recorded.
+//! A migration consists of `migrate_to` on the source, `migrate_from` on the target, and a stop on
+//! the source. The resource may be active on either node or both, depending on which of these have
+//! been recorded.
 
 use super::Role;
 use super::cluster::WorkingSet;
@@ -25,8 +26,8 @@ impl<'a> WorkingSet<'a> {
             .map_or(&[], |h| &h.ops)
     }
 
-    /// Returns the resource's entry for the one-time `task` on the node. If `source` is given, the migration's other node must have that
-    /// name.
+    /// Returns the resource's entry for the one-time `task` on the node. If `source` is given, the
+    /// migration's other node must have that name.
     fn last_entry(
         &self,
         rsc: RscId,
@@ -86,8 +87,9 @@ impl<'a> WorkingSet<'a> {
             .is_some_and(|e| is_newer(e, entry, same_node))
     }
 
-    /// Returns true if the node has a result for the resource that is newer than the migration. `own` is the migration's entry on this
-    /// node, and `other` its entry on the other node. `own` is preferred, because call ids are only comparable on the same node.
+    /// Returns true if the node has a result for the resource that is newer than the migration.
+    /// `own` is the migration's entry on this node, and `other` its entry on the other node. `own`
+    /// is preferred, because call ids are only comparable on the same node.
     fn state_since(
         &self,
         rsc: RscId,

@@ -1,7 +1,8 @@
 //! The scheduler's data model, and the first stage of a run.
 //!
-//! [`WorkingSet::new`] reads the options, nodes and resources from the configuration, and replays each node's operation history to find out
-//! what runs where and what has failed. All later stages work on that [`WorkingSet`].
+//! [`WorkingSet::new`] reads the options, nodes and resources from the configuration, and replays
+//! each node's operation history to find out what runs where and what has failed. All later stages
+//! work on that [`WorkingSet`].
 
 mod action;
 mod bundle;

@@ -1,7 +1,8 @@
 //! Finds the resource to which a history belongs.
 //!
-//! The history of an anonymous clone has no instance number, so an instance has to be chosen for each node. A history whose resource is no
-//! longer configured gets an orphan resource, so that it can be stopped.
+//! The history of an anonymous clone has no instance number, so an instance has to be chosen for
+//! each node. A history whose resource is no longer configured gets an orphan resource, so that it
+//! can be stopped.
 
 use alloc::format;
 use alloc::string::ToString;
@@ -13,8 +14,9 @@ use crate::cib::{HistoryResource, Primitive, Text};
 use crate::reason::Cause;
 
 impl<'a> WorkingSet<'a> {
-    /// Finds the primitive for the history `id`, which is at position `index` among the node's histories. Returns `None` if it is not
-    /// configured, and no orphan has been created for it yet.
+    /// Finds the primitive for the history `id`, which is at position `index` among the node's
+    /// histories. Returns `None` if it is not configured, and no orphan has been created for it
+    /// yet.
     pub(super) fn find_in_history(
         &mut self,
         node: NodeId,
@@ -28,7 +30,8 @@ impl<'a> WorkingSet<'a> {
             zero.copied().filter(|zero| !self.rscs[*zero].unique)
         })?;
         if !self.rscs[rsc].is_primitive() {
-            // A group, clone or bundle has taken the name of a deleted primitive. Orphans come last among the top-level resources.
+            // A group, clone or bundle has taken the name of a deleted primitive. Orphans come last
+            // among the top-level resources.
             let last = self.top.iter().rev().copied();
             let mut orphans = last.take_while(|it| self.rscs[*it].orphan);
             return orphans.find(|it| self.rscs[*it].id == *id);
@@ -66,8 +69,8 @@ impl<'a> WorkingSet<'a> {
         Some(rsc)
     }
 
-    /// Chooses the instance of an anonymous clone for a history on `node`: the one that is already on that node, else an inactive one, else
-    /// a new orphan instance.
+    /// Chooses the instance of an anonymous clone for a history on `node`: the one that is already
+    /// on that node, else an inactive one, else a new orphan instance.
     pub(super) fn anonymous_instance(&mut self, node: NodeId, clone: RscId, base: &str) -> RscId {
         let mut found = None;
         let mut inactive = None;

@@ -1,4 +1,5 @@
-//! The natural order of names, in which `node2` comes before `node10`. Nodes and clone instances are sorted in this way, as in Pacemaker.
+//! The natural order of names, in which `node2` comes before `node10`. Nodes and clone instances
+//! are sorted in this way, as in Pacemaker.
 
 use core::cmp::Ordering;
 

@@ -1,5 +1,5 @@
-//! The scheduler's view of a node: its attributes, its remaining capacity, and the flags that say whether it can run resources. The modules
-//! `node_state` and `membership` fill it in.
+//! The scheduler's view of a node: its attributes, its remaining capacity, and the flags that say
+//! whether it can run resources. The modules `node_state` and `membership` fill it in.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -55,7 +55,8 @@ pub(crate) struct Node {
     pub(crate) pending: bool,
     /// True if the node has asked to shut down.
     pub(crate) shutdown: bool,
-    /// True if the node was a member and hasn't asked to shut down, so that its absence is a failure.
+    /// True if the node was a member and hasn't asked to shut down, so that its absence is a
+    /// failure.
     pub(crate) expected_online: bool,
     /// True if the node is the designated coordinator.
     pub(crate) is_dc: bool,
@@ -65,7 +66,8 @@ pub(crate) struct Node {
     pub(crate) history_read: bool,
     /// True if no resources are probed on this remote node.
     pub(crate) no_discovery: bool,
-    /// True if the node is the guest node of a bundle's replica. Only the resource inside is probed there.
+    /// True if the node is the guest node of a bundle's replica. Only the resource inside is probed
+    /// there.
     pub(crate) of_bundle: bool,
     /// True if this remote or guest node must be fenced or restarted before it is used again.
     pub(crate) remote_requires_reset: bool,

@@ -1,5 +1,5 @@
-//! Reads the status section: determines the state of each node, and has the histories replayed. It also decides whether a node can be
-//! fenced.
+//! Reads the status section: determines the state of each node, and has the histories replayed. It
+//! also decides whether a node can be fenced.
 
 use alloc::format;
 use alloc::string::String;
@@ -22,7 +22,8 @@ impl WorkingSet<'_> {
                 self.read_node_state(node, state);
             }
         }
-        // Whether a remote node is up is only known after the history of its connection has been read, so repeat until nothing is left.
+        // Whether a remote node is up is only known after the history of its connection has been
+        // read, so repeat until nothing is left.
         while self.replay_histories(false) {}
         self.stop_failed_containers();
         self.replay_histories(self.config.stonith);
@@ -206,7 +207,8 @@ impl WorkingSet<'_> {
             })
     }
 
-    /// Reads the history of each node whose state is known by now, or with `all` of every remaining node. Returns true if any was read.
+    /// Reads the history of each node whose state is known by now, or with `all` of every remaining
+    /// node. Returns true if any was read.
     fn replay_histories(&mut self, all: bool) -> bool {
         let mut any = false;
         for index in 0..self.cib.status.nodes.len() {
@@ -264,7 +266,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Determines whether a remote or guest node is online: its connection (and container) must be up.
+    /// Determines whether a remote or guest node is online: its connection (and container) must be
+    /// up.
     fn remote_online(&mut self, node: NodeId) {
         let Some(rsc) = self.nodes[node].connection else {
             self.nodes[node].online = false;
@@ -283,7 +286,8 @@ impl WorkingSet<'_> {
             shutdown = true;
             online = true;
         }
-        // A guest counts as offline only if its host is already gone. It stays online while an online host is about to be fenced.
+        // A guest counts as offline only if its host is already gone. It stays online while an
+        // online host is about to be fenced.
         let has_lost_host = host.is_some_and(|h| self.nodes[h].unclean && !self.nodes[h].online);
         if container.is_some_and(|c| self.rscs[c].failed) {
             online = false;

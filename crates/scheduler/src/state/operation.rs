@@ -1,4 +1,5 @@
-//! Looks up the configured operations of a primitive, their meta attributes, and the reaction to their failure (`on-fail`).
+//! Looks up the configured operations of a primitive, their meta attributes, and the reaction to
+//! their failure (`on-fail`).
 
 use alloc::string::String;
 
@@ -84,7 +85,8 @@ impl WorkingSet<'_> {
             .find(|o| &*o.name == name && o.interval_ms == interval)
     }
 
-    /// Returns the meta attributes of an operation: its own attributes, its sets, then the defaults.
+    /// Returns the meta attributes of an operation: its own attributes, its sets, then the
+    /// defaults.
     pub(crate) fn operation_meta(
         &self,
         rsc: RscId,
@@ -116,7 +118,8 @@ impl WorkingSet<'_> {
         values
     }
 
-    /// Returns the reaction to a failure of the operation, and the role that the resource should have afterwards.
+    /// Returns the reaction to a failure of the operation, and the role that the resource should
+    /// have afterwards.
     pub(crate) fn on_fail(&self, rsc: RscId, name: &str, interval: u32) -> (OnFail, Option<Role>) {
         let r = &self.rscs[rsc];
         // Disabling an operation doesn't change how its recorded failure is handled.
@@ -159,7 +162,8 @@ impl WorkingSet<'_> {
                 OnFail::RestartContainer
             } else if self.is_connection(rsc) && (!stop || r.container.is_none() && r.managed) {
                 self.connection_on_fail(rsc, name)
-                // After a failed stop the resource may still be running, so it can only be recovered by fencing the node.
+                // After a failed stop the resource may still be running, so it can only be
+                // recovered by fencing the node.
             } else if stop {
                 if self.config.stonith {
                     OnFail::Fence
@@ -194,7 +198,8 @@ impl WorkingSet<'_> {
         OnFail::ResetRemote
     }
 
-    /// Drops values that are not allowed for the operation; a demote without a value uses that of the promoted monitor.
+    /// Drops values that are not allowed for the operation; a demote without a value uses that of
+    /// the promoted monitor.
     fn valid_on_fail(
         &self,
         rsc: RscId,

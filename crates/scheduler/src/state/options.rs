@@ -1,4 +1,5 @@
-//! The cluster options that the scheduler uses, parsed once at the beginning of a run. Their defaults come from `crate::cib::options`.
+//! The cluster options that the scheduler uses, parsed once at the beginning of a run. Their
+//! defaults come from `crate::cib::options`.
 
 use alloc::string::{String, ToString};
 
@@ -67,7 +68,8 @@ pub(crate) struct Config {
     pub(crate) concurrent_fencing: bool,
     /// `fence-remote-without-quorum`: true if a partition without quorum may fence any remote node.
     pub(crate) fence_remote_without_quorum: bool,
-    /// `node-pending-timeout`: how long a member may take to start its controller before it is fenced, in seconds; 0 means forever.
+    /// `node-pending-timeout`: how long a member may take to start its controller before it is
+    /// fenced, in seconds; 0 means forever.
     pub(crate) node_pending_timeout: i64,
     /// `stop-all-resources`.
     pub(crate) stop_all: bool,
@@ -81,8 +83,8 @@ pub(crate) struct Config {
     pub(crate) shutdown_lock_limit: i64,
     /// `have-watchdog`: true if nodes can fence themselves with a watchdog.
     pub(crate) have_watchdog: bool,
-    /// True if the names of fail counts don't include the operation, as before Pacemaker 1.1.17. A document without a feature set counts as
-    /// that old.
+    /// True if the names of fail counts don't include the operation, as before Pacemaker 1.1.17. A
+    /// document without a feature set counts as that old.
     pub(crate) counts_by_resource: bool,
     /// `placement-strategy`.
     pub(crate) strategy: PlacementStrategy,
@@ -174,7 +176,8 @@ fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) 
         Some(fence)
             if stonith && (fence == "suicide" || fence == "fence" && rules.renames_options()) =>
         {
-            // A partition that has never had quorum is only starting up, so it doesn't fence itself.
+            // A partition that has never had quorum is only starting up, so it doesn't fence
+            // itself.
             let had =
                 is_true(cib.attrs.get("have-quorum")) || is_true(cib.attrs.get("no-quorum-panic"));
             if had {

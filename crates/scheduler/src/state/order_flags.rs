@@ -1,5 +1,5 @@
-//! [`OrderFlags`], the effects that two ordered actions have on each other besides their sequence. They correspond to Pacemaker's ordering
-//! flags, and the module `propagation` applies them.
+//! [`OrderFlags`], the effects that two ordered actions have on each other besides their sequence.
+//! They correspond to Pacemaker's ordering flags, and the module `propagation` applies them.
 //!
 //! In the comments, "the first" and "the second" are the earlier and the later action.
 
@@ -26,7 +26,8 @@ impl OrderFlags {
     pub(crate) const MIGRATION_REQUIRES_FIRST: Self = Self(1 << 5);
     /// If the first cannot run, the second cannot.
     pub(crate) const NEEDS_RUNNABLE_FIRST: Self = Self(1 << 6);
-    /// The second stays a pseudo action only if the first can run. Otherwise it becomes a real action.
+    /// The second stays a pseudo action only if the first can run. Otherwise it becomes a real
+    /// action.
     pub(crate) const PSEUDO_IF_FIRST_RUNS: Self = Self(1 << 7);
     /// Like `REQUIRES_THEN`, but only for instances on the first's node.
     pub(crate) const REQUIRES_THEN_ON_NODE: Self = Self(1 << 8);

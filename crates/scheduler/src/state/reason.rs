@@ -1,7 +1,7 @@
 //! Records why scores change, if the caller has asked for reasons.
 //!
-//! Code that changes scores runs inside `with_cause`, which compares the tables before and after. The scoring code itself thus needs no
-//! bookkeeping.
+//! Code that changes scores runs inside `with_cause`, which compares the tables before and after.
+//! The scoring code itself thus needs no bookkeeping.
 
 use alloc::vec::Vec;
 
@@ -91,7 +91,8 @@ impl WorkingSet<'_> {
         self.reasons.as_ref().map_or(0, Vec::len)
     }
 
-    /// Removes the reasons recorded for a resource since a mark, after its scores have been restored.
+    /// Removes the reasons recorded for a resource since a mark, after its scores have been
+    /// restored.
     pub(crate) fn discard_reasons(&mut self, mark: usize, rsc: RscId) {
         let Some(lines) = &mut self.reasons else {
             return;

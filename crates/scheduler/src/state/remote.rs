@@ -1,7 +1,8 @@
 //! Creates remote and guest nodes, which run resources without being cluster members.
 //!
-//! A remote node is defined by a resource with the agent `ocf:pacemaker:remote`. A guest node is defined by the meta attribute
-//! `remote-node` of the virtual machine or container that provides it.
+//! A remote node is defined by a resource with the agent `ocf:pacemaker:remote`. A guest node is
+//! defined by the meta attribute `remote-node` of the virtual machine or container that provides
+//! it.
 
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -43,7 +44,8 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Creates the implicit connection of a guest, configured by the `remote-node` meta attribute of its host resource.
+    /// Creates the implicit connection of a guest, configured by the `remote-node` meta attribute
+    /// of its host resource.
     pub(super) fn read_guest(&mut self, host: RscId) {
         let Some(name) = self.rscs[host].meta.get("remote-node").cloned() else {
             return;

@@ -1,5 +1,5 @@
-//! [`Rsc`], the scheduler's view of a resource: its settings, its current state, and the decisions about it. Primitives, groups, clones,
-//! their instances and bundles all use this one type.
+//! [`Rsc`], the scheduler's view of a resource: its settings, its current state, and the decisions
+//! about it. Primitives, groups, clones, their instances and bundles all use this one type.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -19,7 +19,8 @@ use crate::rule::Values;
 pub(crate) enum Definition<'a> {
     /// The primitive as it is in the configuration.
     Configured(&'a Primitive),
-    /// A primitive that was merged with its template, or generated for a bundle, a guest node or an orphan.
+    /// A primitive that was merged with its template, or generated for a bundle, a guest node or an
+    /// orphan.
     Generated(Rc<Primitive>),
 }
 
@@ -47,7 +48,8 @@ pub(crate) enum Kind {
     Bundle,
 }
 
-/// What to do with a resource that is found running on several nodes: the meta attribute `multiple-active`.
+/// What to do with a resource that is found running on several nodes: the meta attribute
+/// `multiple-active`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum MultipleActive {
     /// Stop it everywhere, and start it on one node.
@@ -117,8 +119,8 @@ pub(crate) struct Rsc<'a> {
     pub(crate) children: Vec<RscId>,
     /// The effective meta attributes, including inherited ones and defaults.
     pub(crate) meta: Values,
-    /// The meta attributes that are set explicitly on this resource or its parents. For its children, they take precedence over the
-    /// defaults.
+    /// The meta attributes that are set explicitly on this resource or its parents. For its
+    /// children, they take precedence over the defaults.
     pub(crate) explicit: Values,
     /// The capacities that the resource needs, by name.
     pub(crate) utilization: BTreeMap<Text, i64>,
@@ -187,7 +189,8 @@ pub(crate) struct Rsc<'a> {
     pub(crate) awaits_assignment: bool,
     /// True while the resource is being assigned. This breaks cycles of colocations.
     pub(crate) being_assigned: bool,
-    /// True while the resource's preferences are being added to another's scores. This breaks cycles of colocations.
+    /// True while the resource's preferences are being added to another's scores. This breaks
+    /// cycles of colocations.
     pub(crate) being_merged: bool,
 
     /// The current role.

@@ -1,5 +1,5 @@
-//! The numbers in a history entry: the agent's exit code, as defined by OCF, and the executor's status, which says whether the agent could
-//! be run.
+//! The numbers in a history entry: the agent's exit code, as defined by OCF, and the executor's
+//! status, which says whether the agent could be run.
 
 /// Exit codes of agents.
 pub(crate) mod rc {

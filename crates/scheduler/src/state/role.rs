@@ -1,4 +1,5 @@
-//! [`Role`], the state of a resource on a node. The scheduler compares a resource's current role with its next one to derive the actions.
+//! [`Role`], the state of a resource on a node. The scheduler compares a resource's current role
+//! with its next one to derive the actions.
 
 /// The state of a resource on a node. Roles are ordered from `Unknown` to `Promoted`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]

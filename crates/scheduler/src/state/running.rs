@@ -1,7 +1,7 @@
 //! Draws the consequences after a resource's history on a node has been replayed.
 //!
-//! It records where the resource runs, reacts to failures according to `on-fail`, marks lost nodes for fencing, and handles resources that
-//! are active on several nodes.
+//! It records where the resource runs, reacts to failures according to `on-fail`, marks lost nodes
+//! for fencing, and handles resources that are active on several nodes.
 
 use alloc::format;
 
@@ -25,7 +25,8 @@ impl<'a> WorkingSet<'a> {
         if r.role > Role::Stopped && !n.online && !n.maintenance && r.managed {
             self.active_on_lost_node(rsc, node);
         }
-        // An unclean node will be fenced, which also ends the failed resource, so no other reaction is needed.
+        // An unclean node will be fenced, which also ends the failed resource, so no other reaction
+        // is needed.
         let on_fail = if self.nodes[node].unclean {
             OnFail::Ignore
         } else {
@@ -68,7 +69,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Records that the state of a resource is known on a node. For an anonymous instance, this also holds for its parents.
+    /// Records that the state of a resource is known on a node. For an anonymous instance, this
+    /// also holds for its parents.
     pub(super) fn mark_known(&mut self, rsc: RscId, node: NodeId) {
         let mut at = Some(rsc);
         while let Some(r) = at {
@@ -201,7 +203,8 @@ impl<'a> WorkingSet<'a> {
         if !self.rscs[rsc].managed {
             self.add_location_score(rsc, node, INFINITY);
             let mut at = self.rscs[rsc].parent;
-            // The parents get the node once per child, without the check for multiply active resources.
+            // The parents get the node once per child, without the check for multiply active
+            // resources.
             while let Some(p) = at.filter(|_| self.nodes[node].online) {
                 self.rscs[p].running_on.push(node);
                 at = self.rscs[p].parent;
@@ -216,7 +219,8 @@ impl<'a> WorkingSet<'a> {
         }
     }
 
-    /// Returns true if a resource is active on more than one node; unclean nodes count only if they would have to be fenced.
+    /// Returns true if a resource is active on more than one node; unclean nodes count only if they
+    /// would have to be fenced.
     pub(crate) fn multiply_active(&self, rsc: RscId) -> bool {
         let (all, clean) = self.active_counts(rsc);
         if self.rscs[rsc].needs_fencing {

@@ -1,7 +1,7 @@
 //! Creates the [`WorkingSet`]: turns the configuration into nodes and resources.
 //!
-//! Templates are expanded, clones get their instances, and meta attributes are inherited and parsed into flags. The status is read
-//! afterwards, by the module `node_state`.
+//! Templates are expanded, clones get their instances, and meta attributes are inherited and parsed
+//! into flags. The status is read afterwards, by the module `node_state`.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -27,7 +27,8 @@ use crate::rule::{RuleContext, Values};
 /// Maximum number of clone instances; more are not supported.
 pub(crate) const INSTANCES_MAX: i64 = 10_000;
 
-/// Returns true if any resource provides or requires unfencing. All resources then require it by default, wherever they are defined.
+/// Returns true if any resource provides or requires unfencing. All resources then require it by
+/// default, wherever they are defined.
 fn names_unfencing(cib: &Cib) -> bool {
     let names = |set: &NvSet| {
         ["provides", "requires"]
@@ -216,7 +217,8 @@ impl<'a> WorkingSet<'a> {
                 _ => {}
             }
         }
-        // Connections to guests follow everything configured, so they are placed after those to remote nodes.
+        // Connections to guests follow everything configured, so they are placed after those to
+        // remote nodes.
         for host in hosts {
             self.read_guest(host);
         }
@@ -379,8 +381,8 @@ impl<'a> WorkingSet<'a> {
         made
     }
 
-    /// Makes a unique clone anonymous if it contains a systemd unit or an init script. Those can't be given an instance number, and only
-    /// run once per host.
+    /// Makes a unique clone anonymous if it contains a systemd unit or an init script. Those can't
+    /// be given an instance number, and only run once per host.
     fn make_units_anonymous(&mut self, clone: RscId, child: &Resource) {
         let mut has_unit = false;
         child.visit_primitives(&mut |p| {
@@ -464,8 +466,8 @@ impl<'a> WorkingSet<'a> {
         clippy::too_many_arguments,
         reason = "what the kinds of resources have in common"
     )]
-    /// Does the part of the setup that all kinds of resources share, and registers the resource. `number` is that of the enclosing clone
-    /// instance.
+    /// Does the part of the setup that all kinds of resources share, and registers the resource.
+    /// `number` is that of the enclosing clone instance.
     pub(super) fn init_resource(
         &mut self,
         mut rsc: Rsc<'a>,
@@ -519,8 +521,8 @@ impl<'a> WorkingSet<'a> {
         made
     }
 
-    /// Computes the effective meta attributes. In order of precedence, they are the resource's own, those set explicitly on its parents,
-    /// the resource defaults, and the parent's remaining ones.
+    /// Computes the effective meta attributes. In order of precedence, they are the resource's own,
+    /// those set explicitly on its parents, the resource defaults, and the parent's remaining ones.
     fn meta(&self, rsc: &mut Rsc<'a>, attrs: &cib::Attrs, sets: &[NvSet]) {
         let class = rsc.class.clone();
         let (provider, agent) = (rsc.provider.clone(), rsc.agent.clone());
@@ -592,8 +594,8 @@ impl<'a> WorkingSet<'a> {
         self.requires(rsc);
     }
 
-    /// Determines what the resource needs before it starts. A value of `requires` that needs fencing falls back to quorum if fencing is
-    /// disabled.
+    /// Determines what the resource needs before it starts. A value of `requires` that needs
+    /// fencing falls back to quorum if fencing is disabled.
     fn requires(&self, rsc: &mut Rsc<'a>) {
         let agent = (&*rsc.class, rsc.provider.as_deref(), &*rsc.agent);
         let connects = agent == ("ocf", Some("pacemaker"), "remote");

@@ -1,5 +1,5 @@
-//! Compact per-node containers: a [`Table`] of scores, and a [`NodeSet`]. Every resource has one of each, so they are indexed directly by
-//! node id.
+//! Compact per-node containers: a [`Table`] of scores, and a [`NodeSet`]. Every resource has one of
+//! each, so they are indexed directly by node id.
 
 use alloc::boxed::Box;
 use alloc::vec;

@@ -1,7 +1,7 @@
 //! The names of tasks, such as `start`, and the relations between them.
 //!
-//! A group or clone has a pair of tasks for each change: `start` begins it, and `running` marks that all members or instances have
-//! completed it.
+//! A group or clone has a pair of tasks for each change: `start` begins it, and `running` marks
+//! that all members or instances have completed it.
 
 use alloc::borrow::Cow;
 use alloc::string::ToString;
@@ -57,7 +57,8 @@ pub(crate) fn inverse(task: &str) -> Option<&'static str> {
     })
 }
 
-/// Returns the task that marks the completion of `task` by all instances, such as `running` for `start`.
+/// Returns the task that marks the completion of `task` by all instances, such as `running` for
+/// `start`.
 pub(crate) fn completion_task(task: &str) -> Option<&'static str> {
     Some(match task {
         "start" | "running" => "running",

@@ -2,7 +2,8 @@
 
 use ringwright_scheduler::cib::{Cib, crm};
 
-/// Reads a text in the syntax of `crm configure`, writes the result in that syntax, and reads that again. None of this may panic.
+/// Reads a text in the syntax of `crm configure`, writes the result in that syntax, and reads that
+/// again. None of this may panic.
 pub(crate) fn run(data: &[u8]) {
     let load = |text: &str| {
         let mut cib = Cib::builder().build().expect("an empty configuration");

@@ -1,10 +1,12 @@
 //! Compares our scheduler with Pacemaker's on random clusters.
 //!
-//! `SEEDS=0..5000 cargo test --release -p ringwright-scheduler -- --ignored --nocapture differential` tries other seeds; clusters on which
-//! the two disagree are minimized and written to the directory `FOUND`. `CASES` names a directory with files `NUMBER.xml` to try instead.
+//! `SEEDS=0..5000 cargo test --release -p ringwright-scheduler -- --ignored --nocapture
+//! differential` tries other seeds; clusters on which the two disagree are minimized and written to
+//! the directory `FOUND`. `CASES` names a directory with files `NUMBER.xml` to try instead.
 //!
-//! `corpus` contains such clusters with the decisions of `crm_simulate` 2.1.5, which is not needed to check them. `RECORD=1 cargo test
-//! --release -p ringwright-scheduler differential::recorded` records its decisions again.
+//! `corpus` contains such clusters with the decisions of `crm_simulate` 2.1.5, which is not needed
+//! to check them. `RECORD=1 cargo test --release -p ringwright-scheduler differential::recorded`
+//! records its decisions again.
 
 mod generate;
 mod history;
@@ -79,7 +81,8 @@ fn compare(ours: Option<&Outcome>, theirs: &Outcome) -> Option<Difference> {
     different.next().map(|(difference, ..)| difference)
 }
 
-/// Returns our decision, or `None` if the cluster is rejected or causes a panic, which counts as a disagreement.
+/// Returns our decision, or `None` if the cluster is rejected or causes a panic, which counts as a
+/// disagreement.
 fn decided(cib: &Cib) -> Option<Outcome> {
     panic::catch_unwind(|| ours(cib)).ok().flatten()
 }

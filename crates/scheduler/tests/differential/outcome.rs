@@ -10,7 +10,8 @@ use ringwright_scheduler::{Change, Options, Role, Verb, active, place};
 
 use super::{generate, steps};
 
-/// Placements, actions and steps with their number of occurrences. Instances of anonymous clones have no number.
+/// Placements, actions and steps with their number of occurrences. Instances of anonymous clones
+/// have no number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) placements: BTreeMap<String, usize>,
@@ -19,7 +20,8 @@ pub(crate) struct Outcome {
     pub(crate) steps: BTreeMap<String, usize>,
 }
 
-/// The action of an outcome whose steps wait for each other: they are never carried out, so no placements are compared.
+/// The action of an outcome whose steps wait for each other: they are never carried out, so no
+/// placements are compared.
 const STUCK: &str = "stuck";
 
 impl Outcome {
@@ -229,7 +231,8 @@ pub(crate) fn ours(cib: &Cib) -> Option<Outcome> {
     let anonymous = anonymous(cib);
     let mut outcome = Outcome::default();
     if placement.graph.stuck().is_empty() {
-        // The two describe the replicas of a bundle in different terms, so only their actions are compared.
+        // The two describe the replicas of a bundle in different terms, so only their actions are
+        // compared.
         let is_bundle = |id: &str| {
             cib.resources
                 .iter()

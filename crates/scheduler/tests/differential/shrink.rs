@@ -30,7 +30,8 @@ pub(crate) fn shrink(cib: &Cib, bad: impl Fn(&Cib) -> bool) -> Cib {
         let before = best.clone();
         for cut in reductions() {
             let mut index = 0;
-            // After a successful removal, another element has this index, so the same index is tried again.
+            // After a successful removal, another element has this index, so the same index is
+            // tried again.
             while let Some(smaller) = cut(&best, index) {
                 if smaller != best && bad(&smaller) {
                     best = smaller;

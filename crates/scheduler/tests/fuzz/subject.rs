@@ -47,7 +47,8 @@ const VALUES: [&str; 24] = [
     "stop",
 ];
 
-/// Checks that no input causes a panic: parses it, writes and parses the result again, and places and simulates it twice.
+/// Checks that no input causes a panic: parses it, writes and parses the result again, and places
+/// and simulates it twice.
 pub(crate) fn run(data: &[u8]) {
     let edited;
     let text = match core::str::from_utf8(data) {
@@ -80,8 +81,8 @@ pub(crate) fn run(data: &[u8]) {
     }
 }
 
-/// Returns a document with an edit for every three bytes: a value replaced by another of the document or the list, or a line removed,
-/// duplicated or moved.
+/// Returns a document with an edit for every three bytes: a value replaced by another of the
+/// document or the list, or a line removed, duplicated or moved.
 fn edit(data: &[u8]) -> String {
     let Some((base, edits)) = data.split_first() else {
         return BASES[0].into();

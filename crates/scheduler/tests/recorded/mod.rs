@@ -1,6 +1,7 @@
-//! Compares our decisions with those of Pacemaker 2.1.5 and 3.0.2. The data consists of small clusters with the recorded outcome of
-//! `crm_simulate`: one for each scheduler feature, one for each failure of a floating address on three nodes, and some for each difference
-//! between the releases. Also runs Pacemaker's own test suite if available.
+//! Compares our decisions with those of Pacemaker 2.1.5 and 3.0.2. The data consists of small
+//! clusters with the recorded outcome of `crm_simulate`: one for each scheduler feature, one for
+//! each failure of a floating address on three nodes, and some for each difference between the
+//! releases. Also runs Pacemaker's own test suite if available.
 
 mod suite;
 mod summary;

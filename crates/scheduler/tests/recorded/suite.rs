@@ -1,4 +1,5 @@
-//! Compares our decisions with Pacemaker's own test suite, tags Pacemaker-2.1.5 and Pacemaker-3.0.2.
+//! Compares our decisions with Pacemaker's own test suite, tags Pacemaker-2.1.5 and
+//! Pacemaker-3.0.2.
 
 use std::fs;
 use std::path::Path;
@@ -9,8 +10,8 @@ use super::line;
 use super::summary::{self, Names, Outcome};
 use crate::support;
 
-/// Cases whose placements differ. This summary omits an instance on a dead guest node that is still in the history; the XML output of
-/// `crm_simulate` agrees with ours.
+/// Cases whose placements differ. This summary omits an instance on a dead guest node that is still
+/// in the history; the XML output of `crm_simulate` agrees with ours.
 const OTHER_PLACEMENTS: [&str; 1] = ["bug-cl-5247"];
 
 #[test]

@@ -1,4 +1,5 @@
-//! Parses the summaries of Pacemaker's test suite (the output of `crm_simulate --simulate`) into an [`Outcome`].
+//! Parses the summaries of Pacemaker's test suite (the output of `crm_simulate --simulate`) into an
+//! [`Outcome`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -253,7 +254,8 @@ fn single(text: &str, list: Option<&List<'_>>, names: &Names) -> Vec<String> {
         .collect()
 }
 
-/// Returns the role and the nodes of `[ORPHANED] [FAILED] ROLE NODE (flags)` or `… (flags) [ NODE NODE ]`.
+/// Returns the role and the nodes of `[ORPHANED] [FAILED] ROLE NODE (flags)` or
+/// `… (flags) [ NODE NODE ]`.
 fn running(state: &str, promotable: bool) -> (&str, Vec<&str>) {
     let (state, several) = match state.split_once("[ ") {
         Some((state, nodes)) => (state, Some(nodes.trim_end_matches(']'))),

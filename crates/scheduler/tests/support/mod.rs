@@ -6,8 +6,9 @@ use std::{env, fs};
 
 use ringwright_scheduler::Release;
 
-/// Small clusters: one for each scheduler feature (`micro`), one for each failure of a floating address on three nodes (`seed`), and some
-/// for each difference between the releases (`releases`). The outcome is next to each XML file.
+/// Small clusters: one for each scheduler feature (`micro`), one for each failure of a floating
+/// address on three nodes (`seed`), and some for each difference between the releases (`releases`).
+/// The outcome is next to each XML file.
 pub(crate) fn recorded(set: &str) -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/recorded");
     let clusters = xml_files(&folder.join(set)).expect("the recordings");
@@ -20,9 +21,10 @@ pub(crate) fn recorded(set: &str) -> Vec<PathBuf> {
     clusters
 }
 
-/// Pacemaker's own test suite: inputs in `xml`, expected results in `summary`. It is not part of this project: set `PACEMAKER_CASES`
-/// (`PACEMAKER_3_CASES` for 3.0.2) to `cts/scheduler` of its sources, or put a part of it next to the workspace. Without it, the test is
-/// skipped with a message.
+/// Pacemaker's own test suite: inputs in `xml`, expected results in `summary`. It is not part of
+/// this project: set `PACEMAKER_CASES` (`PACEMAKER_3_CASES` for 3.0.2) to `cts/scheduler` of its
+/// sources, or put a part of it next to the workspace. Without it, the test is skipped with a
+/// message.
 pub(crate) fn pacemakers_cases(release: Release) -> Vec<PathBuf> {
     let (variable, beside) = match release {
         Release::V2_1_5 => ("PACEMAKER_CASES", "cases"),
@@ -36,7 +38,8 @@ pub(crate) fn pacemakers_cases(release: Release) -> Vec<PathBuf> {
     match xml_files(&folder.join("xml")) {
         Ok(cases) => cases,
         Err(why) => {
-            // Written directly, because the test harness only shows the output of `eprintln!` when a test fails.
+            // Written directly, because the test harness only shows the output of `eprintln!` when
+            // a test fails.
             let skipped = "skipped: Pacemaker's own cases, another project's data, are not at";
             let _ = writeln!(io::stderr(), "{skipped} {}: {why}", folder.display());
             Vec::new()

@@ -1,7 +1,8 @@
-//! Any two nodes deliver the messages that they have in common in the same order, within rings and across them.
+//! Any two nodes deliver the messages that they have in common in the same order, within rings and
+//! across them.
 //!
-//! Source: Amir et al., "The Totem single-ring ordering and membership protocol" (1995), section 3: agreed delivery in a
-//! total order; "Extended virtual synchrony", specification 6 (total order).
+//! Source: Amir et al., "The Totem single-ring ordering and membership protocol" (1995), section 3:
+//! agreed delivery in a total order; "Extended virtual synchrony", specification 6 (total order).
 
 use std::collections::BTreeMap;
 
@@ -41,8 +42,8 @@ fn delivered(entries: &[(Instant, &RecordKind)]) -> Vec<(Instant, MessageId)> {
     delivered.collect()
 }
 
-/// Checks that the deliveries `order` of `other` never go backwards in the order of `one`. `place` gives the position at which `one`
-/// delivered each message.
+/// Checks that the deliveries `order` of `other` never go backwards in the order of `one`. `place`
+/// gives the position at which `one` delivered each message.
 fn compare(
     one: Incarnation,
     place: &BTreeMap<MessageId, usize>,

@@ -1,7 +1,7 @@
 //! A node only delivers messages that were sent, unchanged, and each of them once.
 //!
-//! Source: Moser, Amir, Melliar-Smith, Agarwal, "Extended virtual synchrony" (1994), specification 1 (basic delivery);
-//! `cpg_mcast_joined(3)`.
+//! Source: Moser, Amir, Melliar-Smith, Agarwal, "Extended virtual synchrony" (1994), specification
+//! 1 (basic delivery); `cpg_mcast_joined(3)`.
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,10 @@
-//! A node only delivers messages in a configuration that contains both the node and the sender, and successive configurations are
-//! consistent.
+//! A node only delivers messages in a configuration that contains both the node and the sender, and
+//! successive configurations are consistent.
 //!
-//! Between a transitional and a regular configuration, only messages from transitional members are delivered. In a regular
-//! configuration, `joined` are the members that were not in the transitional one; in a transitional configuration, `left` are the
-//! members of the last ring that are no longer present. Source: "Extended virtual synchrony", specifications 2 (delivery of
+//! Between a transitional and a regular configuration, only messages from transitional members are
+//! delivered. In a regular configuration, `joined` are the members that were not in the
+//! transitional one; in a transitional configuration, `left` are the members of the last ring that
+//! are no longer present. Source: "Extended virtual synchrony", specifications 2 (delivery of
 //! configuration changes) and 1.4; `cpg_initialize(3)` on members and joined lists.
 
 use ringwright_totem::ring::Configuration;

@@ -1,8 +1,8 @@
-//! Checks that a lasting fault of an uninvolved node slows a failover down by at most 50 %, not counting the time that the ring takes to
-//! re-form.
+//! Checks that a lasting fault of an uninvolved node slows a failover down by at most 50 %, not
+//! counting the time that the ring takes to re-form.
 //!
-//! The tests run the same failover with and without the faulty node, and compare the two. Source: docs/internals/invariants.md, "Bounded
-//! failover".
+//! The tests run the same failover with and without the faulty node, and compare the two. Source:
+//! docs/internals/invariants.md, "Bounded failover".
 
 use std::ops::Range;
 use std::time::Duration;
@@ -13,11 +13,12 @@ use super::healthy::outages;
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};
 
-/// The longest time that a ring with fast failure detection may take to exclude a host. It is what corosync takes with five nodes.
+/// The longest time that a ring with fast failure detection may take to exclude a host. It is what
+/// corosync takes with five nodes.
 const RING_CHANGE_MAX: Duration = Duration::from_secs(11);
 
-/// Returns the time from a holder's loss, at the start of `time`, until another machine holds the resource. If none does, the result is
-/// the length of `time`.
+/// Returns the time from a holder's loss, at the start of `time`, until another machine holds the
+/// resource. If none does, the result is the length of `time`.
 #[must_use]
 pub fn duration(history: &History, resource: &str, time: &Range<Instant>) -> Duration {
     let all = outages(history, time.end).into_iter();
@@ -28,7 +29,8 @@ pub fn duration(history: &History, resource: &str, time: &Range<Instant>) -> Dur
         .since(time.start)
 }
 
-/// Returns how long, within `time`, `node` had no operational ring or had a ring that still included the `lost` node.
+/// Returns how long, within `time`, `node` had no operational ring or had a ring that still
+/// included the `lost` node.
 fn without_ring(history: &History, node: NodeId, lost: NodeId, time: &Range<Instant>) -> Duration {
     let (mut total, mut since) = (Duration::ZERO, Some(time.start));
     let records = history.records.iter();
@@ -64,8 +66,8 @@ pub struct Failover<'a> {
 }
 
 impl Failover<'_> {
-    /// Checks the failover. Returns true if it took at most 1.5 times the baseline, and false if it took longer but only because the ring
-    /// was slow to re-form. Any other delay is a violation.
+    /// Checks the failover. Returns true if it took at most 1.5 times the baseline, and false if it
+    /// took longer but only because the ring was slow to re-form. Any other delay is a violation.
     pub fn check(&self, history: &History) -> Result<bool, Violation> {
         let Self {
             resource,
@@ -74,7 +76,8 @@ impl Failover<'_> {
         } = *self;
         let took = duration(history, resource, &self.time);
         let changing = without_ring(history, self.healthy, self.lost, &self.time);
-        // The time without a ring is excused only up to a limit, or a ring that never forms would pass.
+        // The time without a ring is excused only up to a limit, or a ring that never forms would
+        // pass.
         let allowed = changing.clamp(calm, calm.max(RING_CHANGE_MAX)) + calm / 2;
         ensure(
             took <= allowed,

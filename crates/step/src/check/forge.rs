@@ -1,4 +1,5 @@
-//! Builds histories by hand. The unit tests of the checkers use them to show that each checker detects a violation.
+//! Builds histories by hand. The unit tests of the checkers use them to show that each checker
+//! detects a violation.
 
 use ringwright_totem::group::{Process, Reason};
 use ringwright_totem::ring::Configuration;
@@ -58,7 +59,8 @@ impl HistoryBuilder {
             forge.record(node, RecordKind::Started(Store::Lost));
             forge.transitional(node, 5, &[]).regular(node, 5, &all);
             forge.membership(node, &all, &[]);
-            // A second ring follows, so that each process exists for the whole time in the ring that the checkers compare.
+            // A second ring follows, so that each process exists for the whole time in the ring
+            // that the checkers compare.
             forge.transitional(node, 6, &all).regular(node, 6, &all);
         }
         forge
@@ -214,7 +216,8 @@ impl HistoryBuilder {
         self
     }
 
-    /// Records that a node reports whether it is quorate in the ring with this sequence and these members.
+    /// Records that a node reports whether it is quorate in the ring with this sequence and these
+    /// members.
     pub(super) fn verdict(
         &mut self,
         node: u32,

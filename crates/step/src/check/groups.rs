@@ -1,7 +1,9 @@
-//! Process groups follow the configurations: every process of a group runs on a member of the installed ring, and each membership
-//! is the previous one plus the joined and minus the left processes.
+//! Process groups follow the configurations: every process of a group runs on a member of the
+//! installed ring, and each membership is the previous one plus the joined and minus the left
+//! processes.
 //!
-//! Source: `cpg_initialize(3)`, `cpg_confchg_fn_t`. [`super::virtual_synchrony`] checks that all members see the same.
+//! Source: `cpg_initialize(3)`, `cpg_confchg_fn_t`. [`super::virtual_synchrony`] checks that all
+//! members see the same.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,7 +60,8 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Returns true if any of the members runs on this node. A node without a local member isn't notified of the group's changes.
+/// Returns true if any of the members runs on this node. A node without a local member isn't
+/// notified of the group's changes.
 fn is_local(incarnation: Incarnation, members: &[Process]) -> bool {
     members
         .iter()

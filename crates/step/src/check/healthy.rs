@@ -1,7 +1,9 @@
-//! Checks that a healthy, connected majority keeps working while other nodes have faults. None of its nodes may be excluded, its messages
-//! must be delivered in time, and its resources must stay where they are.
+//! Checks that a healthy, connected majority keeps working while other nodes have faults. None of
+//! its nodes may be excluded, its messages must be delivered in time, and its resources must stay
+//! where they are.
 //!
-//! Swarm schedules choose the healthy nodes, and run this check. Source: docs/internals/invariants.md.
+//! Swarm schedules choose the healthy nodes, and run this check. Source:
+//! docs/internals/invariants.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -19,15 +21,17 @@ pub struct Healthy {
     pub nodes: Vec<NodeId>,
     /// The times, from the beginning of the check, at which a fault of another node begins or ends.
     pub changes: BTreeSet<Duration>,
-    /// The time within which a message from a healthy node must reach all healthy nodes. A resource may be down for twice as long, because
-    /// its lease has to expire first. The clock restarts at each of the `changes`, because no messages pass while a ring is changing.
+    /// The time within which a message from a healthy node must reach all healthy nodes. A resource
+    /// may be down for twice as long, because its lease has to expire first. The clock restarts at
+    /// each of the `changes`, because no messages pass while a ring is changing.
     pub limit: Duration,
     /// True if no resource may stop at all, because no fault harms the node that holds them.
     pub keeps_resources: bool,
 }
 
 impl Healthy {
-    /// Checks the part of a history in which faults go on. At its beginning, all nodes are in one ring and the resources run.
+    /// Checks the part of a history in which faults go on. At its beginning, all nodes are in one
+    /// ring and the resources run.
     pub fn check(&self, history: &History, time: &Range<Instant>) -> Result<(), Violation> {
         self.none_excluded(history, time)?;
         self.messages_in_time(history, time)?;
@@ -90,7 +94,8 @@ impl Healthy {
 
     /// Checks that every message from a healthy node reaches all healthy nodes by its deadline.
     fn messages_in_time(&self, history: &History, time: &Range<Instant>) -> Result<(), Violation> {
-        // For each message, when it was sent and is due, and the number of healthy nodes that have delivered it by then.
+        // For each message, when it was sent and is due, and the number of healthy nodes that have
+        // delivered it by then.
         let mut messages: BTreeMap<MessageId, (Instant, Instant, usize)> = BTreeMap::new();
         for record in self.records(history, time) {
             match record.kind {
@@ -118,8 +123,8 @@ impl Healthy {
     }
 }
 
-/// Returns the intervals before `end` in which no machine held a resource, each with the resource's name. The time before a resource's
-/// first start doesn't count.
+/// Returns the intervals before `end` in which no machine held a resource, each with the resource's
+/// name. The time before a resource's first start doesn't count.
 #[must_use]
 pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
     // For each resource, its last holder and the time until which that machine holds it.
@@ -149,7 +154,8 @@ pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
     outages
 }
 
-/// Returns true if each of these resources is held by some machine at `now`, which is the end of the history.
+/// Returns true if each of these resources is held by some machine at `now`, which is the end of
+/// the history.
 #[must_use]
 pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
     resources.iter().all(|wanted| {
@@ -166,8 +172,8 @@ pub fn are_held(history: &History, resources: &[&str], now: Instant) -> bool {
                 }
                 _ => None,
             });
-        // A former holder may drop a resource long after its lease has ended, so the resource's last record isn't enough. The last record
-        // of each node counts.
+        // A former holder may drop a resource long after its lease has ended, so the resource's
+        // last record isn't enough. The last record of each node counts.
         let mut ended = Vec::new();
         latest.any(|(node, holds)| {
             let is_latest = !ended.contains(&node);

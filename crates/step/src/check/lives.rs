@@ -1,7 +1,9 @@
-//! A ringwright node never exits by itself, never stops receiving, and never binds a loopback address.
+//! A ringwright node never exits by itself, never stops receiving, and never binds a loopback
+//! address.
 //!
-//! corosync 2.x does these things when its interface disappears, which can split a cluster whenever a machine boots. Nodes that run the
-//! model of corosync are therefore not checked. Source: corosync issues 36 and 348.
+//! corosync 2.x does these things when its interface disappears, which can split a cluster whenever
+//! a machine boots. Nodes that run the model of corosync are therefore not checked. Source:
+//! corosync issues 36 and 348.
 
 use super::{Violation, ensure};
 use crate::history::{History, RecordKind};

@@ -1,7 +1,9 @@
-//! The properties that a simulated run must satisfy, one per file. Each checker reads a [`History`] and returns the first [`Violation`].
+//! The properties that a simulated run must satisfy, one per file. Each checker reads a [`History`]
+//! and returns the first [`Violation`].
 //!
-//! [`safety`] checks the properties that hold at any time, whatever the faults. [`settled`] checks that the cluster has recovered once the
-//! faults are over. [`healthy`] and [`failover`] check that the unaffected nodes keep working while the faults last.
+//! [`safety`] checks the properties that hold at any time, whatever the faults. [`settled`] checks
+//! that the cluster has recovered once the faults are over. [`healthy`] and [`failover`] check that
+//! the unaffected nodes keep working while the faults last.
 
 pub mod agreed_order;
 pub mod at_most_once;

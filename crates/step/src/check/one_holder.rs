@@ -1,7 +1,8 @@
 //! At no time do two machines hold the same resource.
 //!
-//! A machine holds an address until the end of its lease, even if the node's process ends, and everything else until it
-//! is stopped. Source: docs/internals/invariants.md, which also lists the exceptions, such as leases that are switched off.
+//! A machine holds an address until the end of its lease, even if the node's process ends, and
+//! everything else until it is stopped. Source: docs/internals/invariants.md, which also lists the
+//! exceptions, such as leases that are switched off.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,8 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     if settings.managers.is_empty() {
         return Ok(());
     }
-    // For each resource and holder, the end of the lease; `None` if the resource is held without one.
+    // For each resource and holder, the end of the lease; `None` if the resource is held without
+    // one.
     let mut held: BTreeMap<(&str, NodeId), Option<Instant>> = BTreeMap::new();
     for record in &history.records {
         let node = record.incarnation.node;

@@ -1,8 +1,10 @@
-//! Two nodes that consider themselves quorate are never in rings without a common member: at most one side of a partition has quorum.
+//! Two nodes that consider themselves quorate are never in rings without a common member: at most
+//! one side of a partition has quorum.
 //!
-//! A node counts as quorate until it reports otherwise, even if it hasn't noticed yet that its ring is broken. The property still holds,
-//! because the ring that the node remembers shares a member with every later majority. corosync's `two_node` breaks the property by design,
-//! so such clusters aren't checked, nor are clusters whose files disagree. Source: votequorum(5).
+//! A node counts as quorate until it reports otherwise, even if it hasn't noticed yet that its ring
+//! is broken. The property still holds, because the ring that the node remembers shares a member
+//! with every later majority. corosync's `two_node` breaks the property by design, so such clusters
+//! aren't checked, nor are clusters whose files disagree. Source: votequorum(5).
 //!
 //! A quorum device may move its vote before the old side has noticed. Two sides may then be
 //! quorate, but only for as long as one of them can't know better. With the heartbeat of

@@ -1,11 +1,12 @@
 //! A node only reports quorum for its installed ring, and only if that ring has a majority of the
 //! configured votes, or half of them with the tie breaker.
 //!
-//! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed yet that its ring is broken still shows
-//! its last verdict. So each verdict is checked at the moment at which it is given. Two majorities share a node, and a node is in one ring
-//! at a time, so two rings with disjoint members are never both quorate. `two_node` is the documented exception for a cluster of two, and
-//! isn't checked. With `last_man_standing`, half of the votes of a member's earlier quorate ring
-//! are enough. Source: votequorum(5).
+//! A report of quorum (a *verdict*) describes a ring, not an instant: a node that hasn't noticed
+//! yet that its ring is broken still shows its last verdict. So each verdict is checked at the
+//! moment at which it is given. Two majorities share a node, and a node is in one ring at a time,
+//! so two rings with disjoint members are never both quorate. `two_node` is the documented
+//! exception for a cluster of two, and isn't checked. With `last_man_standing`, half of the votes
+//! of a member's earlier quorate ring are enough. Source: votequorum(5).
 
 use std::collections::BTreeMap;
 

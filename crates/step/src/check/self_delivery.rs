@@ -1,8 +1,8 @@
 //! A node that keeps running delivers every message that it accepted for sending.
 //!
-//! Together with [`super::virtual_synchrony`] and [`super::settled`] this means that the messages of a survivor reach all members
-//! of its ring. Checked once the faults are over and no message is pending. Source: "Extended virtual synchrony", specification 3
-//! (self-delivery).
+//! Together with [`super::virtual_synchrony`] and [`super::settled`] this means that the messages
+//! of a survivor reach all members of its ring. Checked once the faults are over and no message is
+//! pending. Source: "Extended virtual synchrony", specification 3 (self-delivery).
 
 use std::collections::BTreeSet;
 

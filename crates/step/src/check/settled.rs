@@ -1,8 +1,9 @@
-//! Once the faults are over, all running nodes are in one ring, operational and synchronised, with the right quorum verdict
-//! ([`in_one_ring`]), and no node has undelivered messages of its own.
+//! Once the faults are over, all running nodes are in one ring, operational and synchronised, with
+//! the right quorum verdict ([`in_one_ring`]), and no node has undelivered messages of its own.
 //!
-//! Source: "The Totem single-ring ordering and membership protocol", section 7 (termination of the membership algorithm);
-//! votequorum(5) for the verdict: a majority is quorate, unless `wait_for_all` is still waiting to see every node once.
+//! Source: "The Totem single-ring ordering and membership protocol", section 7 (termination of the
+//! membership algorithm); votequorum(5) for the verdict: a majority is quorate, unless
+//! `wait_for_all` is still waiting to see every node once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +26,8 @@ pub fn check<W: World>(world: &W, settings: &Settings) -> Result<(), Violation> 
     self_delivery::check(world.history(), &survivors)
 }
 
-/// Checks that all running nodes are in one operational ring, with the right quorum verdict. Messages may still be pending.
+/// Checks that all running nodes are in one operational ring, with the right quorum verdict.
+/// Messages may still be pending.
 pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Violation> {
     let fail = |details: String| {
         let (property, at) = (PROPERTY, world.now());
@@ -60,8 +62,9 @@ pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Viola
                 status.ring_id, first.ring_id
             ));
         }
-        // With `wait_for_all`, a node isn't quorate before it has seen all others. `two_node` implies that option, unless it is
-        // ignored in favour of a plain majority. The rule is restated here, so that the checker doesn't share a mistake with the node.
+        // With `wait_for_all`, a node isn't quorate before it has seen all others. `two_node`
+        // implies that option, unless it is ignored in favour of a plain majority. The rule is
+        // restated here, so that the checker doesn't share a mistake with the node.
         let options = &settings.quorum;
         let is_implied = options.two_node != 0 && !options.exclusivity().is_plain();
         let waits = is_implied || options.wait_for_all.unwrap_or(0) != 0;
@@ -76,8 +79,8 @@ pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Viola
     Ok(())
 }
 
-/// Returns true if each message that any node has delivered in the current ring has reached all members of its group. The sender delivers a
-/// message first, so [`check`] alone doesn't show this.
+/// Returns true if each message that any node has delivered in the current ring has reached all
+/// members of its group. The sender delivers a message first, so [`check`] alone doesn't show this.
 pub(crate) fn is_delivered_everywhere(history: &History) -> bool {
     let mut groups = BTreeMap::<_, BTreeSet<NodeId>>::new();
     let mut missing = BTreeMap::<_, BTreeSet<NodeId>>::new();

@@ -1,8 +1,9 @@
-//! Members that move together from one ring to the next deliver the same messages in between, in both the regular and the
-//! transitional configuration, and see the same groups.
+//! Members that move together from one ring to the next deliver the same messages in between, in
+//! both the regular and the transitional configuration, and see the same groups.
 //!
-//! For each pair of such members, this compares the groups in which both had processes the whole time: the sequence of messages,
-//! and the group memberships since the end of service synchronisation.
+//! For each pair of such members, this compares the groups in which both had processes the whole
+//! time: the sequence of messages, and the group memberships since the end of service
+//! synchronisation.
 //! Source: "Extended virtual synchrony", specification 4 (failure atomicity); Birman, Joseph,
 //! "Exploiting virtual synchrony in distributed systems" (1987).
 
@@ -37,13 +38,15 @@ struct RingPeriod {
     ring: Option<RingId>,
     /// The next ring, once it is installed.
     next: Option<RingId>,
-    /// The members of the transitional configuration: the nodes that move to the next ring together with this node.
+    /// The members of the transitional configuration: the nodes that move to the next ring together
+    /// with this node.
     companions: Vec<NodeId>,
     /// The time at which the next ring was installed.
     until: Instant,
     /// The observations by group, for groups with local processes the whole time.
     seen: BTreeMap<GroupName, Vec<Observation>>,
-    /// True once the services have synchronised in this ring. Group memberships are only compared from then on.
+    /// True once the services have synchronised in this ring. Group memberships are only compared
+    /// from then on.
     synchronised: bool,
     /// True once the transitional configuration was delivered.
     in_transition: bool,
@@ -72,7 +75,8 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks that two nodes that moved to the next ring together observed the same in each group that they share.
+/// Checks that two nodes that moved to the next ring together observed the same in each group that
+/// they share.
 fn compare(one: &RingPeriod, other: &RingPeriod) -> Result<(), Violation> {
     let (Some(a), Some(b)) = (one.incarnation, other.incarnation) else {
         return Ok(());
@@ -125,7 +129,8 @@ fn ring_periods(incarnation: Incarnation, entries: &[(Instant, &RecordKind)]) ->
                 let is_local = members
                     .iter()
                     .any(|process| process.node == incarnation.node);
-                // A node that enters or leaves a group midway sees only a part of its messages, so the group isn't compared.
+                // A node that enters or leaves a group midway sees only a part of its messages, so
+                // the group isn't compared.
                 if is_local != local.contains(group) {
                     stay.incomplete.insert(group.clone());
                     stay.seen.remove(group);

@@ -1,7 +1,7 @@
 //! [`ScriptedCluster`], the interface for hand-written simulation tests.
 //!
-//! A test calls methods such as `crash`, `cut` and `until_one_ring`. Each applies a script command to the engine at once, or advances
-//! virtual time.
+//! A test calls methods such as `crash`, `cut` and `until_one_ring`. Each applies a script command
+//! to the engine at once, or advances virtual time.
 
 mod resources;
 
@@ -29,11 +29,12 @@ const TIME_LIMIT: Duration = Duration::from_mins(2);
 /// Polling interval while waiting, in virtual time.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A simulated cluster that a test controls step by step. Its nodes have the ids 1 to n, and each runs a client process 1 in a common
-/// group.
+/// A simulated cluster that a test controls step by step. Its nodes have the ids 1 to n, and each
+/// runs a client process 1 in a common group.
 ///
-/// If a wait times out, the cluster panics with all events so far. When it is dropped, it checks all [`SAFETY`](crate::check::SAFETY)
-/// properties. Inside `ringwright_sims::seeds`, a failure also prints the command line that replays it.
+/// If a wait times out, the cluster panics with all events so far. When it is dropped, it checks
+/// all [`SAFETY`](crate::check::SAFETY) properties. Inside `ringwright_sims::seeds`, a failure also
+/// prints the command line that replays it.
 #[derive(Debug)]
 pub struct ScriptedCluster {
     /// The simulation engine.
@@ -42,7 +43,8 @@ pub struct ScriptedCluster {
     settings: Settings,
     /// The rest of the script given to [`Self::play`], with absolute times.
     pending: VecDeque<(Instant, ScriptCommand)>,
-    /// True once the caller has run [`Self::verdict`], so that dropping the cluster doesn't check again.
+    /// True once the caller has run [`Self::verdict`], so that dropping the cluster doesn't check
+    /// again.
     is_checked: bool,
 }
 
@@ -72,14 +74,15 @@ impl ScriptedCluster {
         self.world.node(NodeId(node)).expect("the node is running")
     }
 
-    /// Tells a node whether it has a client, such as Pacemaker, that needs conservative failure detection timeouts.
+    /// Tells a node whether it has a client, such as Pacemaker, that needs conservative failure
+    /// detection timeouts.
     pub fn set_followed(&mut self, node: u32, is_followed: bool) -> &mut Self {
         self.world.set_followed(NodeId(node), is_followed);
         self
     }
 
-    /// Suspends a machine for `time`, as a hypervisor does: it receives nothing, and its clock stops. Afterwards all network faults are
-    /// healed.
+    /// Suspends a machine for `time`, as a hypervisor does: it receives nothing, and its clock
+    /// stops. Afterwards all network faults are healed.
     pub fn suspend(&mut self, node: u32, time: Duration) -> &mut Self {
         self.freeze(node).isolate(&[node]).pass(time);
         self.world.set_clock_back(NodeId(node), time);
@@ -115,7 +118,8 @@ impl ScriptedCluster {
         self
     }
 
-    /// Applies a script as time passes, in place of the rest of an earlier script. Its times count from now.
+    /// Applies a script as time passes, in place of the rest of an earlier script. Its times count
+    /// from now.
     pub fn play(&mut self, script: Script) -> &mut Self {
         let now = self.now();
         let from_now =
@@ -124,7 +128,8 @@ impl ScriptedCluster {
         self
     }
 
-    /// Handles the world's next event, or the script's next command. Returns false if there is neither until `end`.
+    /// Handles the world's next event, or the script's next command. Returns false if there is
+    /// neither until `end`.
     fn step(&mut self, end: Instant) -> bool {
         let due = self.pending.front().map_or(end, |(at, _)| end.min(*at));
         if self.world.step(due) {
@@ -263,7 +268,8 @@ impl ScriptedCluster {
         self.world.now()
     }
 
-    /// Runs until these nodes are in one ring, operational and synchronised. Returns the time it took, to the millisecond.
+    /// Runs until these nodes are in one ring, operational and synchronised. Returns the time it
+    /// took, to the millisecond.
     pub fn until_ring_of(&mut self, nodes: &[u32]) -> Duration {
         let members = ids(nodes);
         self.until(&format!("a ring of {nodes:?}"), |world| {
@@ -341,8 +347,8 @@ impl ScriptedCluster {
         true
     }
 
-    /// Checks the [`SAFETY`](check::SAFETY) properties, and returns the first violation instead of panicking with it on
-    /// drop.
+    /// Checks the [`SAFETY`](check::SAFETY) properties, and returns the first violation instead of
+    /// panicking with it on drop.
     pub fn verdict(&mut self) -> Result<(), Violation> {
         self.is_checked = true;
         check::safety(self.world.history(), &self.settings)

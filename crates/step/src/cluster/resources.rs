@@ -1,5 +1,5 @@
-//! The methods of [`ScriptedCluster`] for tests of the resource manager: configuring resources, finding their holders, and tampering with
-//! them.
+//! The methods of [`ScriptedCluster`] for tests of the resource manager: configuring resources,
+//! finding their holders, and tampering with them.
 
 use std::time::Duration;
 
@@ -22,8 +22,8 @@ const CIB_START: &str = concat!(
 const CIB_END: &str = "</resources><constraints/></configuration><status/></cib>";
 
 impl ScriptedCluster {
-    /// Configures the cluster, and waits until every member has stored the configuration. `xml` is a whole `cib`, or only the
-    /// content of its `resources`.
+    /// Configures the cluster, and waits until every member has stored the configuration. `xml` is
+    /// a whole `cib`, or only the content of its `resources`.
     ///
     /// ```
     /// use ringwright_step::{ScriptedCluster, Settings};
@@ -110,26 +110,29 @@ impl ScriptedCluster {
         self
     }
 
-    /// Removes everything that a machine holds, as an operator might by mistake. Its node isn't notified.
+    /// Removes everything that a machine holds, as an operator might by mistake. Its node isn't
+    /// notified.
     pub fn remove_resources(&mut self, from: u32) -> &mut Self {
         self.world
             .on_kernel(NodeId(from), |kernel, _| kernel.lose_all());
         self
     }
 
-    /// Simulates a replay attack: sends a machine every lease revocation request that any node has ever sent. Returns how many of them the
-    /// machine obeyed.
+    /// Simulates a replay attack: sends a machine every lease revocation request that any node has
+    /// ever sent. Returns how many of them the machine obeyed.
     pub fn repeat_revocations(&mut self, to: u32) -> usize {
         self.world.repeat_revocations(NodeId(to))
     }
 
-    /// Makes a machine release all its leased resources, as it would on another node's revocation request.
+    /// Makes a machine release all its leased resources, as it would on another node's revocation
+    /// request.
     pub fn revoke_leases(&mut self, of: u32) -> &mut Self {
         self.world.on_kernel(NodeId(of), Kernel::revoke);
         self
     }
 
-    /// Makes a machine hold a resource until this time of its clock, as if an earlier process had left it running.
+    /// Makes a machine hold a resource until this time of its clock, as if an earlier process had
+    /// left it running.
     pub fn leave_resource(&mut self, on: u32, resource: &str, until: Instant) -> &mut Self {
         self.world
             .on_kernel(NodeId(on), |kernel, _| kernel.inherit(resource, until));

@@ -1,5 +1,6 @@
-//! Runs one [`Trial`]: it starts the cluster, injects the scenario's faults and the profile's stalls through the [`Driver`], and passes the
-//! nodes' reports to [`Views`], which computes the results.
+//! Runs one [`Trial`]: it starts the cluster, injects the scenario's faults and the profile's
+//! stalls through the [`Driver`], and passes the nodes' reports to [`Views`], which computes the
+//! results.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,18 +14,21 @@ use crate::script::{Link, ScriptCommand, Store};
 
 /// The time within which all nodes of a cold start begin.
 const START_SPREAD: Duration = Duration::from_millis(100);
-/// The fault comes at a random point of this time, so that it isn't in step with any protocol's timers.
+/// The fault comes at a random point of this time, so that it isn't in step with any protocol's
+/// timers.
 const FAULT_SPREAD: Duration = Duration::from_secs(5);
-/// The least time for which a cut goes on after the others have noticed it, so that the isolated node notices too.
+/// The least time for which a cut goes on after the others have noticed it, so that the isolated
+/// node notices too.
 const CUT_MIN: Duration = Duration::from_secs(10);
-/// How long a cluster is still observed after its views agree. Quorum is reported shortly after a new ring, and the next restart of a
-/// rolling restart also waits this long.
+/// How long a cluster is still observed after its views agree. Quorum is reported shortly after a
+/// new ring, and the next restart of a rolling restart also waits this long.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// The most nodes that a rolling restart restarts. Further restarts cost time and show nothing new.
 const RESTARTS_MAX: usize = 16;
 /// The time between two changes of a flapping link, and between two pauses.
 const FAULT_INTERVAL: Duration = Duration::from_secs(20);
-/// A protocol has noticed that a link has failed or returned after this many of its [intervals](Waits::reconnect).
+/// A protocol has noticed that a link has failed or returned after this many of its
+/// [intervals](Waits::reconnect).
 const LINK_CHANGE_INTERVALS: u32 = 3;
 
 /// Something that is planned for a later time.
@@ -58,7 +62,8 @@ struct Experiment<'a> {
     next_stall: Option<(Duration, Duration)>,
     /// Draws the scenario's times.
     rng: Rng,
-    /// Draws the profile's stalls. It is separate, so that the faults don't depend on how many stalls came before.
+    /// Draws the profile's stalls. It is separate, so that the faults don't depend on how many
+    /// stalls came before.
     stall_rng: Rng,
     /// The bytes that had been sent when the current period began.
     bytes_before: u64,
@@ -87,7 +92,8 @@ pub(super) fn run(trial: &Trial, driver: &mut dyn Driver, waits: Waits) -> Measu
     measurement
 }
 
-/// Stalls one host of a new cluster instead of applying the trial's scenario. Returns true if no node is excluded.
+/// Stalls one host of a new cluster instead of applying the trial's scenario. Returns true if no
+/// node is excluded.
 pub(super) fn survives_stall(
     trial: &Trial,
     driver: &mut dyn Driver,
@@ -106,14 +112,16 @@ pub(super) fn survives_stall(
     experiment.until_agreed().is_some() && experiment.period().exclusions == 0
 }
 
-/// Returns the order of a trial's victims, the generator of its stalls, and the generator of its times.
+/// Returns the order of a trial's victims, the generator of its stalls, and the generator of its
+/// times.
 fn draw(trial: &Trial, all: &[NodeId]) -> (Vec<NodeId>, Rng, Rng) {
     let (mut rng, mut victims) = (Rng::new(trial.seed ^ 0xC0_4E26), all.to_vec());
     victims.sort_by_cached_key(|_| rng.bits());
     (victims, Rng::new(rng.bits()), rng)
 }
 
-/// Returns the lengths of the stalls that begin in a trial's idle period, without running the trial.
+/// Returns the lengths of the stalls that begin in a trial's idle period, without running the
+/// trial.
 pub(super) fn idle_stalls(trial: &Trial, nodes: u32) -> Vec<Duration> {
     let all: Vec<_> = (1..=nodes).map(NodeId).collect();
     let (_, mut rng, _) = draw(trial, &all);
@@ -145,12 +153,14 @@ impl<'a> Experiment<'a> {
             rng,
             bytes_before: 0,
         };
-        // Only a cold start measures how a cluster forms under loss. In the other scenarios, a failure to form would hide their result.
+        // Only a cold start measures how a cluster forms under loss. In the other scenarios, a
+        // failure to form would hide their result.
         experiment.set_all_links((trial.scenario != Scenario::ColdStart).then_some(0));
         experiment
     }
 
-    /// Starts the cluster, warms it up, and measures its `idle` period. Returns `None` if the views don't converge.
+    /// Starts the cluster, warms it up, and measures its `idle` period. Returns `None` if the views
+    /// don't converge.
     fn prepare(&mut self, trial: &Trial, idle: &mut Period) -> Option<()> {
         let (victim, others) = (self.victims[0], self.victims[1..].to_vec());
         let is_join = trial.scenario == Scenario::Join;
@@ -160,13 +170,15 @@ impl<'a> Experiment<'a> {
             self.all.clone()
         });
         self.until_agreed()?;
-        // `Views` only tracks exclusions within a period, so one begins here to catch the exclusions during the warm-up.
+        // `Views` only tracks exclusions within a period, so one begins here to catch the
+        // exclusions during the warm-up.
         self.begin_period();
         if self.profile.loss_permille > 0 {
             self.set_all_links(None);
         }
         self.pass(self.waits.warm_up);
-        // The stalls begin here, so that all protocols get the same ones however long they took to warm up.
+        // The stalls begin here, so that all protocols get the same ones however long they took to
+        // warm up.
         self.plan_stall();
         self.begin_period();
         self.pass(Duration::from_secs(trial.idle_seconds.into()));
@@ -310,7 +322,8 @@ impl<'a> Experiment<'a> {
         self.apply(&self.both_ways(nodes, &self.all, Some(1000)));
     }
 
-    /// Takes the power from these machines. They stand still for good, because a killed process would still close its connections.
+    /// Takes the power from these machines. They stand still for good, because a killed process
+    /// would still close its connections.
     fn switch_off(&mut self, nodes: &[NodeId]) {
         self.isolate(nodes);
         for &node in nodes {
@@ -340,12 +353,14 @@ impl<'a> Experiment<'a> {
         self.apply(&self.links(&self.all, &self.all, loss));
     }
 
-    /// Returns the commands that set the links between two sets of nodes in both directions; see [`Self::links`].
+    /// Returns the commands that set the links between two sets of nodes in both directions; see
+    /// [`Self::links`].
     fn both_ways(&self, one: &[NodeId], other: &[NodeId], loss: Option<u32>) -> Vec<ScriptCommand> {
         [self.links(one, other, loss), self.links(other, one, loss)].concat()
     }
 
-    /// Returns the commands that give these links the profile's latency, and this loss per thousand or else the profile's.
+    /// Returns the commands that give these links the profile's latency, and this loss per thousand
+    /// or else the profile's.
     fn links(&self, from: &[NodeId], to: &[NodeId], loss: Option<u32>) -> Vec<ScriptCommand> {
         let position = |node: &NodeId| self.all.binary_search(node).expect("a known node");
         let mut commands = Vec::new();

@@ -1,9 +1,12 @@
-//! Measures how long the members of a cluster take to agree on a change, for any membership protocol.
+//! Measures how long the members of a cluster take to agree on a change, for any membership
+//! protocol.
 //!
-//! A [`Trial`] takes a cluster through one [`Scenario`] on a network with a given [`Profile`]. It only knows the cluster through the trait
-//! [`Driver`], so the same code measures ringwright and the model of corosync ([`TotemCluster`]), other libraries, and real processes.
+//! A [`Trial`] takes a cluster through one [`Scenario`] on a network with a given [`Profile`]. It
+//! only knows the cluster through the trait [`Driver`], so the same code measures ringwright and
+//! the model of corosync ([`TotemCluster`]), other libraries, and real processes.
 //!
-//! A *view* is the list of members that one node reports. The *healthy* nodes are the nodes that the scenario doesn't harm.
+//! A *view* is the list of members that one node reports. The *healthy* nodes are the nodes that
+//! the scenario doesn't harm.
 
 mod experiment;
 mod profile;
@@ -36,7 +39,8 @@ pub trait Driver {
     /// Returns the time since the cluster was created.
     fn now(&self) -> Duration;
 
-    /// Applies these commands at the same moment. Trials only use `Start`, `Leave`, `Restart`, `Crash`, `Pause`, `Stall`, `Resume` and `Link`.
+    /// Applies these commands at the same moment. Trials only use `Start`, `Leave`, `Restart`,
+    /// `Crash`, `Pause`, `Stall`, `Resume` and `Link`.
     fn apply(&mut self, commands: &[ScriptCommand]);
 
     /// Runs until a node reports something. Returns `None` if the clock reaches `until` first.
@@ -64,12 +68,14 @@ pub enum Change {
     View {
         /// The members in ascending order, including the node itself.
         members: Vec<NodeId>,
-        /// The representative and the sequence number of a Totem ring. `None` for gossip, which doesn't number its views.
+        /// The representative and the sequence number of a Totem ring. `None` for gossip, which
+        /// doesn't number its views.
         ring: Option<(NodeId, u64)>,
     },
     /// The node has given up its ring or misses its token, and orders no messages.
     RingLost {
-        /// When the ring stopped working. This is earlier than the report if the node has waited for a lost token.
+        /// When the ring stopped working. This is earlier than the report if the node has waited
+        /// for a lost token.
         since: Duration,
     },
     /// The token has returned without a new ring.
@@ -83,13 +89,16 @@ pub enum Change {
 /// How long a trial waits for a protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Waits {
-    /// The time that a new cluster runs before anything is measured, so that adaptive failure detectors have their samples.
+    /// The time that a new cluster runs before anything is measured, so that adaptive failure
+    /// detectors have their samples.
     pub warm_up: Duration,
-    /// The interval at which nodes look for lost members. A cut ends at a random point of this interval.
+    /// The interval at which nodes look for lost members. A cut ends at a random point of this
+    /// interval.
     pub reconnect: Duration,
     /// The time after which views that still differ count as never converging.
     pub limit: Duration,
-    /// How long to wait for quorum after the views agree. A quorum device or `last_man_standing` may restore it later.
+    /// How long to wait for quorum after the views agree. A quorum device or `last_man_standing`
+    /// may restore it later.
     pub quorum: Duration,
 }
 
@@ -112,9 +121,11 @@ pub struct Trial {
     pub scenario: Scenario,
     /// The network.
     pub profile: Profile,
-    /// Seconds for which the cluster is observed before the scenario, with no faults but those of the profile.
+    /// Seconds for which the cluster is observed before the scenario, with no faults but those of
+    /// the profile.
     pub idle_seconds: u32,
-    /// Chooses the affected nodes, the stalls and the timing of the fault. Equal seeds give every protocol the same faults.
+    /// Chooses the affected nodes, the stalls and the timing of the fault. Equal seeds give every
+    /// protocol the same faults.
     pub seed: u64,
 }
 
@@ -124,7 +135,8 @@ impl Trial {
         experiment::run(self, driver, waits)
     }
 
-    /// Returns the lengths of the stalls that a cluster of `nodes` has while it idles, whatever its protocol.
+    /// Returns the lengths of the stalls that a cluster of `nodes` has while it idles, whatever its
+    /// protocol.
     #[must_use]
     pub fn idle_stalls(&self, nodes: u32) -> Vec<Duration> {
         experiment::idle_stalls(self, nodes)
@@ -134,12 +146,14 @@ impl Trial {
 /// The result of a [`Trial`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Measurement {
-    /// Seconds until all healthy nodes have the same, correct view. For a rolling restart it is the mean for one node, and for a
-    /// [lasting](Scenario::is_lasting) fault the total time without such a view. `None` if the views didn't converge within the
-    /// limit, whether after the fault or already when the cluster started.
+    /// Seconds until all healthy nodes have the same, correct view. For a rolling restart it is the
+    /// mean for one node, and for a [lasting](Scenario::is_lasting) fault the total time without
+    /// such a view. `None` if the views didn't converge within the limit, whether after the fault
+    /// or already when the cluster started.
     pub seconds: Option<f64>,
-    /// Seconds until the node that a [cut](Scenario::Cut) has hit gives up quorum. For gossip, it is
-    /// the time until that node's view has at most half of the nodes. `None` if that never happened.
+    /// Seconds until the node that a [cut](Scenario::Cut) has hit gives up quorum. For gossip, it
+    /// is the time until that node's view has at most half of the nodes. `None` if that never
+    /// happened.
     #[serde(default)]
     pub cut_off_seconds: Option<f64>,
     /// The id of the node that a fault of one node has hit.
@@ -151,7 +165,8 @@ pub struct Measurement {
 }
 
 impl Measurement {
-    /// Returns false if the scenario was never applied, because the cluster didn't form or didn't stay whole on this network.
+    /// Returns false if the scenario was never applied, because the cluster didn't form or didn't
+    /// stay whole on this network.
     #[must_use]
     pub fn was_applied(&self) -> bool {
         self.fault.seconds > 0.0
@@ -165,11 +180,13 @@ pub struct Period {
     pub seconds: f64,
     /// The number of different views that healthy nodes changed to.
     pub views: u32,
-    /// How often a healthy node was excluded: a node that still saw most healthy nodes dropped it, or it lost sight of most itself.
+    /// How often a healthy node was excluded: a node that still saw most healthy nodes dropped it,
+    /// or it lost sight of most itself.
     pub exclusions: u32,
     /// The bytes that all nodes sent, with the headers of Ethernet, IP and UDP.
     pub bytes: u64,
-    /// How long the ring and quorum were unavailable in this period; `None` for gossip protocols, which have neither.
+    /// How long the ring and quorum were unavailable in this period; `None` for gossip protocols,
+    /// which have neither.
     pub outage: Option<Outage>,
 }
 
@@ -184,7 +201,8 @@ pub struct Outage {
     pub ends_without_quorum: bool,
     /// True if a node that was cut off had quorum when the period ended.
     pub victim_has_quorum: bool,
-    /// Seconds until the last healthy node had synchronised its last ring. A quorum device delays that until its server has decided.
+    /// Seconds until the last healthy node had synchronised its last ring. A quorum device delays
+    /// that until its server has decided.
     pub until_synchronised: f64,
 }
 

@@ -1,6 +1,8 @@
-//! The network conditions under which convergence is measured: latency, packet loss, and hosts that stall.
+//! The network conditions under which convergence is measured: latency, packet loss, and hosts that
+//! stall.
 //!
-//! A [`Profile`] is part of every [`Trial`](super::Trial), and is turned into link properties and stall times here.
+//! A [`Profile`] is part of every [`Trial`](super::Trial), and is turned into link properties and
+//! stall times here.
 
 use std::fmt;
 use std::time::Duration;
@@ -14,18 +16,22 @@ use crate::script::Link;
 /// The length of the shortest stall. Shorter stalls don't disturb any of the protocols.
 const STALL_MIN: Duration = Duration::from_millis(10);
 
-/// The latency and loss of a network, and the stalls of its hosts. The named profiles are assumptions, not recordings.
+/// The latency and loss of a network, and the stalls of its hosts. The named profiles are
+/// assumptions, not recordings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Profile {
-    /// The least one-way latency within a region, in µs. Up to as much again is added to each packet at random.
+    /// The least one-way latency within a region, in µs. Up to as much again is added to each
+    /// packet at random.
     pub latency_us: u32,
-    /// The one-way latency that is added between regions, in µs. Unless it is 0, the nodelist is split into three regions.
+    /// The one-way latency that is added between regions, in µs. Unless it is 0, the nodelist is
+    /// split into three regions.
     pub region_latency_us: u32,
     /// The packets per thousand that each link loses, independently of each other.
     pub loss_permille: u32,
     /// The mean time between two stalls of the same host, in seconds; 0 if hosts never stall.
     pub stall_interval_s: u32,
-    /// The longest stall in ms. Lengths are spread evenly on a logarithmic scale from 10 ms to this.
+    /// The longest stall in ms. Lengths are spread evenly on a logarithmic scale from 10 ms to
+    /// this.
     pub stall_max_ms: u32,
     /// True if a stall only pauses the node's process, so that its host still answers pings.
     #[serde(default)]
@@ -80,8 +86,8 @@ impl Profile {
         }
     }
 
-    /// Returns this network with processes that pause as the hosts of [`Profile::VM`] stall. Source:
-    /// the experiments in Dadgar, Phillips and Currey, "Lifeguard" (2018).
+    /// Returns this network with processes that pause as the hosts of [`Profile::VM`] stall.
+    /// Source: the experiments in Dadgar, Phillips and Currey, "Lifeguard" (2018).
     #[must_use]
     pub fn with_pauses(self) -> Self {
         Self {
@@ -116,14 +122,16 @@ impl Profile {
         }
     }
 
-    /// Draws the time until any of `nodes` hosts stalls next, and the length of that stall. Returns `None` if hosts never stall.
+    /// Draws the time until any of `nodes` hosts stalls next, and the length of that stall. Returns
+    /// `None` if hosts never stall.
     pub(super) fn next_stall(&self, nodes: usize, rng: &mut Rng) -> Option<(Duration, Duration)> {
         if self.stall_interval_s == 0 {
             return None;
         }
         let mut uniform = || rng.duration(Duration::from_secs(1)).as_secs_f64();
         let mean = Duration::from_secs(self.stall_interval_s.into()) / u32::try_from(nodes).ok()?;
-        // Stalls are independent of each other, so the time between two of them is exponentially distributed.
+        // Stalls are independent of each other, so the time between two of them is exponentially
+        // distributed.
         let wait = mean.mul_f64(-(1.0 - uniform()).max(1e-9).ln());
         let longest = Duration::from_millis(self.stall_max_ms.into());
         let length = STALL_MIN.mul_f64(longest.div_duration_f64(STALL_MIN).powf(uniform()));

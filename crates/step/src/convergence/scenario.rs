@@ -1,5 +1,5 @@
-//! The scenarios of the convergence benchmark: their names, descriptions and minimum cluster sizes. The module `experiment` injects their
-//! faults.
+//! The scenarios of the convergence benchmark: their names, descriptions and minimum cluster sizes.
+//! The module `experiment` injects their faults.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,9 +12,10 @@ pub const LASTING: Duration = Duration::from_mins(2);
 
 /// A change to which a cluster has to adapt. [`Scenario::description`] says what happens in each.
 ///
-/// `Crashes`, `FlappingLink` and `LossyNode` follow Suresh and others, "Stable and Consistent Membership at Scale with Rapid" (2018).
-/// `Star`, `IsolatedAndStar` and `Chained` are the quorum-loss, constrained-election and chained scenarios of Ng and others,
-/// "Omni-Paxos: Breaking the Barriers of Partial Connectivity" (2023).
+/// `Crashes`, `FlappingLink` and `LossyNode` follow Suresh and others, "Stable and Consistent
+/// Membership at Scale with Rapid" (2018). `Star`, `IsolatedAndStar` and `Chained` are the
+/// quorum-loss, constrained-election and chained scenarios of Ng and others, "Omni-Paxos: Breaking
+/// the Barriers of Partial Connectivity" (2023).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Scenario {
@@ -30,7 +31,8 @@ pub enum Scenario {
     Hang,
     /// One node's machine loses power, so that it is silent towards a quorum device's server too.
     PowerFailure,
-    /// One node is cut off from the other nodes. It goes on running, and still reaches a quorum device's server.
+    /// One node is cut off from the other nodes. It goes on running, and still reaches a quorum
+    /// device's server.
     Cut,
     /// One node loses the link that carries its messages. If it has no other link, this is a cut.
     LinkFailure,
@@ -124,8 +126,8 @@ impl Scenario {
         }
     }
 
-    /// Returns true if the fault goes on for [`LASTING`] and has no single right outcome. Such a scenario measures the total time
-    /// without a common view, not the time until the first one.
+    /// Returns true if the fault goes on for [`LASTING`] and has no single right outcome. Such a
+    /// scenario measures the total time without a common view, not the time until the first one.
     #[must_use]
     pub fn is_lasting(self) -> bool {
         self >= Self::FlappingLink

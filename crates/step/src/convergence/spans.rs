@@ -1,5 +1,5 @@
-//! Records the time intervals in which a condition held, such as "this node has quorum". The module `views` uses them to add up how long a
-//! cluster was without agreement, ring or quorum.
+//! Records the time intervals in which a condition held, such as "this node has quorum". The module
+//! `views` uses them to add up how long a cluster was without agreement, ring or quorum.
 
 use std::time::Duration;
 
@@ -41,7 +41,8 @@ pub(super) fn uncovered<'a>(
     }
     intervals.sort_unstable();
     let (mut covered_until, mut gaps) = (from, Duration::ZERO);
-    // An interval can end before it starts, because the loss of a ring is dated back to the last token.
+    // An interval can end before it starts, because the loss of a ring is dated back to the last
+    // token.
     for (start, end) in intervals.into_iter().filter(|(start, end)| start < end) {
         gaps += start.min(to).saturating_sub(covered_until);
         covered_until = covered_until.max(end);

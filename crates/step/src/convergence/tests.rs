@@ -152,8 +152,8 @@ fn corosync_and_a_patient_ring_wait_for_token_and_consensus() {
     }
 }
 
-/// The benchmark once only counted the startup time of corosync, which made ringwright's join look a hundred times faster. Source: real
-/// daemons.
+/// The benchmark once only counted the startup time of corosync, which made ringwright's join look
+/// a hundred times faster. Source: real daemons.
 #[test]
 fn both_daemons_take_time_to_start() {
     let conf = TotemCluster::with_key(&conf(3), "transport", "udpu");
@@ -397,7 +397,8 @@ fn a_second_link_turns_a_lost_node_into_a_short_stop() {
     }
 }
 
-/// `token` and `consensus` add up to 8 s. Source: corosync 3.1.7, in `benches/scripts/predictions stalls`.
+/// `token` and `consensus` add up to 8 s. Source: corosync 3.1.7, in
+/// `benches/scripts/predictions stalls`.
 #[test]
 fn a_stall_of_six_seconds_excludes_a_corosync_node_on_knet_but_not_on_udpu() {
     let survives = |transport| {
@@ -416,7 +417,8 @@ fn a_stall_of_six_seconds_excludes_a_corosync_node_on_knet_but_not_on_udpu() {
     assert_eq!(["knet", "udpu"].map(survives), [false, true]);
 }
 
-/// Returns the seconds that daemons on two shared cores take for a scenario, right after their start.
+/// Returns the seconds that daemons on two shared cores take for a scenario, right after their
+/// start.
 fn on_two_cores(nodes: u32, datagram_us: u32, scenario: Scenario) -> f64 {
     let cluster = TotemCluster::new(&conf(nodes), Implementation::Ringwright).unwrap();
     let processor = crate::host::ProcessorCost {

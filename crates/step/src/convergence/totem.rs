@@ -1,6 +1,8 @@
-//! Connects the convergence benchmark to simulated clusters of ringwright, or of the model of corosync.
+//! Connects the convergence benchmark to simulated clusters of ringwright, or of the model of
+//! corosync.
 //!
-//! [`TotemCluster`] implements [`Driver`] on top of the [`Step`] engine, and adds the time that real daemons take to start and stop.
+//! [`TotemCluster`] implements [`Driver`] on top of the [`Step`] engine, and adds the time that
+//! real daemons take to start and stop.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write;
@@ -19,11 +21,12 @@ use crate::start::normal_boot;
 use crate::step::Step;
 use crate::world::World;
 
-/// The longest step by which the engine is advanced. In longer steps it would skip idle time, which would hide traffic and stop the nodes'
-/// clocks.
+/// The longest step by which the engine is advanced. In longer steps it would skip idle time, which
+/// would hide traffic and stop the nodes' clocks.
 const STEP_MAX: Duration = Duration::from_secs(1);
 
-/// The time that a daemon's process needs outside the protocol. Source: both daemons on the testbed.
+/// The time that a daemon's process needs outside the protocol. Source: both daemons on the
+/// testbed.
 #[derive(Clone, Copy, Debug)]
 struct ProcessTimes {
     /// From the start until the node sends, beyond [`Implementation::startup_delay`].
@@ -45,8 +48,8 @@ impl ProcessTimes {
     }
 }
 
-/// Returns a corosync.conf for `nodes` nodes with corosync 3.1's defaults: one link of knet, a token of 3 s, and votequorum.
-/// Node 1 has the address `first`, and the others follow.
+/// Returns a corosync.conf for `nodes` nodes with corosync 3.1's defaults: one link of knet, a
+/// token of 3 s, and votequorum. Node 1 has the address `first`, and the others follow.
 #[must_use]
 pub fn default_conf(nodes: u32, first: Ipv4Addr) -> String {
     let mut conf = String::from(
@@ -107,7 +110,8 @@ impl TotemCluster {
         })
     }
 
-    /// Returns `conf` with one key of the section `totem` set. As in corosync, a later section overrides an earlier one.
+    /// Returns `conf` with one key of the section `totem` set. As in corosync, a later section
+    /// overrides an earlier one.
     #[must_use]
     pub fn with_key(conf: &str, key: &str, value: impl std::fmt::Display) -> String {
         format!("{conf}\ntotem {{\n {key}: {value}\n}}\n")
@@ -160,7 +164,8 @@ impl TotemCluster {
         trial.run(&mut self.simulation(trial), self.waits())
     }
 
-    /// Stalls one host for `length` instead of applying the trial's scenario. Returns true if no node is excluded.
+    /// Stalls one host for `length` instead of applying the trial's scenario. Returns true if no
+    /// node is excluded.
     #[must_use]
     pub fn survives_stall(&self, trial: &Trial, length: Duration) -> bool {
         experiment::survives_stall(trial, &mut self.simulation(trial), self.waits(), length)
@@ -244,7 +249,8 @@ impl Simulation {
         }
     }
 
-    /// Reports when the token stops and returns. While knet changes to another link, the ring stands still without any event.
+    /// Reports when the token stops and returns. While knet changes to another link, the ring
+    /// stands still without any event.
     fn watch_token(&mut self) {
         let Some(was_late) = self.is_token_late else {
             return;
@@ -261,8 +267,9 @@ impl Simulation {
         }
     }
 
-    /// Returns the time at which a node last received the token, if the next token is overdue. An idle ring holds its token for a while, so
-    /// a shorter gap doesn't show that the ring had stopped.
+    /// Returns the time at which a node last received the token, if the next token is overdue. An
+    /// idle ring holds its token for a while, so a shorter gap doesn't show that the ring had
+    /// stopped.
     fn token_lost_since(&self, node: NodeId) -> Option<Duration> {
         let ring = self.world.node(node)?.engine().ring();
         let last = ring.visits()?.accepted.since(Instant::ZERO);

@@ -1,5 +1,6 @@
-//! Tracks the membership view of every node during a trial, and computes the results from them: the time without agreement, the number of
-//! views, and the exclusions of healthy nodes. It treats all protocols alike.
+//! Tracks the membership view of every node during a trial, and computes the results from them: the
+//! time without agreement, the number of views, and the exclusions of healthy nodes. It treats all
+//! protocols alike.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,7 +20,8 @@ pub(super) enum Role {
     Restarting,
     /// The node has a fault but is reachable at times, so views may include it or not.
     Sick,
-    /// The node is shutting down gracefully. It must disappear from all views, but a ring that includes it still works.
+    /// The node is shutting down gracefully. It must disappear from all views, but a ring that
+    /// includes it still works.
     Leaving,
     /// The node is stopped or unreachable, and must not be in any view.
     #[default]
@@ -47,7 +49,8 @@ struct ObservedNode {
     quorum: Spans,
     /// Since when the node has lacked quorum or, with gossip, a view of most nodes.
     gave_up: Option<Duration>,
-    /// The healthy nodes that have dropped this node. It is listed itself if it has lost sight of the majority.
+    /// The healthy nodes that have dropped this node. It is listed itself if it has lost sight of
+    /// the majority.
     dropped_by: BTreeSet<NodeId>,
 }
 
@@ -134,7 +137,8 @@ impl Views {
         self.has_rings && healthy.all(|node| node.quorum.since().is_none())
     }
 
-    /// Returns true if quorum may still change: a node with quorum is synchronising, or hasn't noticed that it is cut off.
+    /// Returns true if quorum may still change: a node with quorum is synchronising, or hasn't
+    /// noticed that it is cut off.
     pub(super) fn is_quorum_pending(&self) -> bool {
         let is_outdated =
             |it: &ObservedNode| it.role == Role::Gone && self.healthy_among(&it.members) > 0;
@@ -158,7 +162,8 @@ impl Views {
         self.agreement.since()
     }
 
-    /// Returns the time between `from` and `to` in which the healthy nodes had no common, correct view.
+    /// Returns the time between `from` and `to` in which the healthy nodes had no common, correct
+    /// view.
     pub(super) fn time_without_agreement(&self, from: Duration, to: Duration) -> Duration {
         uncovered([&self.agreement], from, to)
     }
@@ -208,17 +213,19 @@ impl Views {
         self.agreement.set(self.is_agreed(), since);
     }
 
-    /// Counts the healthy nodes that become excluded as `observer` changes to the view `new`. A node counts once, however many
-    /// others drop it, until all of them have it again.
+    /// Counts the healthy nodes that become excluded as `observer` changes to the view `new`. A
+    /// node counts once, however many others drop it, until all of them have it again.
     fn count_exclusions(&mut self, observer: NodeId, new: &[NodeId]) {
         let old = std::mem::take(&mut self.node(observer).members);
-        // A restarting node doesn't count, or the other node of a pair would seem to have lost the majority.
+        // A restarting node doesn't count, or the other node of a pair would seem to have lost the
+        // majority.
         let is_healthy = |id: &&NodeId| self.nodes[*id].role == Role::Healthy;
         let healthy = self.nodes.keys().filter(is_healthy).count();
         let [saw_most, sees_most] =
             [&old[..], new].map(|view| 2 * view.iter().filter(is_healthy).count() > healthy);
         for (&id, node) in &mut self.nodes {
-            // An observer that no longer sees a majority has been excluded itself. The nodes missing from its view don't count as excluded.
+            // An observer that no longer sees a majority has been excluded itself. The nodes
+            // missing from its view don't count as excluded.
             let (had, has) = if id == observer {
                 (saw_most, sees_most)
             } else {
@@ -262,7 +269,8 @@ impl Views {
         self.node(id).ring.set(works, at);
     }
 
-    /// Returns true if all healthy nodes that run have the same view, which has all of them and no node that is gone.
+    /// Returns true if all healthy nodes that run have the same view, which has all of them and no
+    /// node that is gone.
     fn is_agreed(&self) -> bool {
         let is_required = |node: &&ObservedNode| node.is_healthy() && !node.is_stalled;
         let mut required = self.nodes.values().filter(is_required);
@@ -283,8 +291,8 @@ impl Views {
             && self.nodes.iter().all(is_correct)
     }
 
-    /// Begins a new period of measurement. A node that is still excluded counts as one exclusion, or a cluster that has already fallen
-    /// apart would look flawless.
+    /// Begins a new period of measurement. A node that is still excluded counts as one exclusion,
+    /// or a cluster that has already fallen apart would look flawless.
     pub(super) fn begin_period(&mut self, now: Duration) {
         self.period_start = Some(now);
         self.seen.clear();
@@ -295,7 +303,8 @@ impl Views {
         self.exclusions = u32::try_from(excluded.count()).unwrap_or(u32::MAX);
     }
 
-    /// Returns what has happened since [`Views::begin_period`], in which the nodes have sent these `bytes`.
+    /// Returns what has happened since [`Views::begin_period`], in which the nodes have sent these
+    /// `bytes`.
     pub(super) fn period(&self, now: Duration, bytes: u64) -> Period {
         let from = self.period_start.expect("a period has begun");
         let healthy = || self.nodes.values().filter(|node| node.is_healthy());

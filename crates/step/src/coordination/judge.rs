@@ -1,23 +1,28 @@
-//! Checks the guarantees of leadership and replication from the outside, using only what the applications observe.
+//! Checks the guarantees of leadership and replication from the outside, using only what the
+//! applications observe.
 //!
-//! Each replica's state is a list. Each command appends a unique number and returns its position, so the positions order all commands. A
-//! history is then linearizable (Herlihy and Wing, "Linearizability", 1990) if all replicas have the same numbers at the same positions, no
-//! command gets a position before that of a command that was answered earlier, and no read misses such a position.
+//! Each replica's state is a list. Each command appends a unique number and returns its position,
+//! so the positions order all commands. A history is then linearizable (Herlihy and Wing,
+//! "Linearizability", 1990) if all replicas have the same numbers at the same positions, no command
+//! gets a position before that of a command that was answered earlier, and no read misses such a
+//! position.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ringwright_node::unstable::coordination::ReplicaId;
 
-/// A guarantee that applications can rely on. An *item* is a leadership or a shard, and a *term* is one period of owning it.
+/// A guarantee that applications can rely on. An *item* is a leadership or a shard, and a *term* is
+/// one period of owning it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Property {
     /// At no time do two applications validly own the same item.
     OneOwner,
-    /// Each term of an item has a higher fencing token than the previous term, and no command of an earlier term is applied after a command
-    /// of a later term.
+    /// Each term of an item has a higher fencing token than the previous term, and no command of an
+    /// earlier term is applied after a command of a later term.
     RisingTokens,
-    /// Replicas agree, and every later command and read comes after each command that was acknowledged.
+    /// Replicas agree, and every later command and read comes after each command that was
+    /// acknowledged.
     NoWriteLost,
 }
 
@@ -53,7 +58,8 @@ pub struct Judge {
     owners: BTreeMap<u32, Owner>,
     /// The latest fencing token of each item.
     tokens: BTreeMap<Item, u64>,
-    /// The token under which each command was issued, by the command's number from 1; 0 for a command without a fence.
+    /// The token under which each command was issued, by the command's number from 1; 0 for a
+    /// command without a fence.
     commands: Vec<u64>,
     /// The first property that was broken, and how.
     pub violation: Option<(Property, String)>,
@@ -70,7 +76,8 @@ impl Judge {
         self.violation.get_or_insert((property, how));
     }
 
-    /// Returns the number of a new command that is issued under this fencing token. The token 0 means that it has none.
+    /// Returns the number of a new command that is issued under this fencing token. The token 0
+    /// means that it has none.
     pub(super) fn new_command(&mut self, token: u64) -> u64 {
         self.commands.push(token);
         self.commands.len() as u64
@@ -81,7 +88,8 @@ impl Judge {
         self.ledgers.get(&replica).map_or(0, |it| it.known)
     }
 
-    /// Checks a machine's copy of a replica's list against all other copies. The entries from index `from` on are new.
+    /// Checks a machine's copy of a replica's list against all other copies. The entries from index
+    /// `from` on are new.
     pub(super) fn on_list(&mut self, machine: u32, replica: ReplicaId, list: &[u64], from: usize) {
         for (at, &number) in list.iter().enumerate().skip(from) {
             let ledger = self.ledgers.entry(replica).or_default();
@@ -114,8 +122,8 @@ impl Judge {
         }
     }
 
-    /// Checks a reply or a read that shows `position` commands. It must show at least `least`, given what was acknowledged before the call
-    /// began.
+    /// Checks a reply or a read that shows `position` commands. It must show at least `least`,
+    /// given what was acknowledged before the call began.
     pub(super) fn on_position(
         &mut self,
         machine: u32,
@@ -143,7 +151,8 @@ impl Judge {
         );
     }
 
-    /// Records that a machine has won an item, and checks that the fencing token has risen and that nobody else owns the item.
+    /// Records that a machine has won an item, and checks that the fencing token has risen and that
+    /// nobody else owns the item.
     pub(super) fn on_won(&mut self, now: Duration, machine: u32, item: Item, token: u64) {
         self.terms += 1;
         if let Some(last) = self
@@ -180,8 +189,9 @@ impl Judge {
         self.owners.remove(&machine);
     }
 
-    /// Checks that no other machine validly owns any of this machine's items. It is enough to call this when an item is won or a lease is
-    /// extended, because only then can two terms begin to overlap.
+    /// Checks that no other machine validly owns any of this machine's items. It is enough to call
+    /// this when an item is won or a lease is extended, because only then can two terms begin to
+    /// overlap.
     fn check_owners(&mut self, now: Duration, machine: u32) {
         let own = &self.owners[&machine];
         let shares_item = |other: &Owner| {

@@ -1,7 +1,9 @@
-//! One machine of the test application: an in-memory disk, and a program that appends numbers to replicated lists.
+//! One machine of the test application: an in-memory disk, and a program that appends numbers to
+//! replicated lists.
 //!
-//! The caller owns the coordinator and passes its outputs to [`Machine::on_output`]. The resulting work is queued, and the caller decides
-//! when the disk and the program run, which is how tests make them slow.
+//! The caller owns the coordinator and passes its outputs to [`Machine::on_output`]. The resulting
+//! work is queued, and the caller decides when the disk and the program run, which is how tests
+//! make them slow.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -28,7 +30,8 @@ pub const SHARDS: &str = "shards";
 pub const HANG_TIMEOUT: Duration = Duration::from_secs(4);
 /// The timeout of calls.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The size in bytes at which a log is compacted. It is small, so that even short runs take snapshots.
+/// The size in bytes at which a log is compacted. It is small, so that even short runs take
+/// snapshots.
 const LOG_BYTES: usize = 4096;
 
 /// A list of numbers; see [`Judge`].
@@ -68,7 +71,8 @@ pub struct Disk {
 }
 
 impl Disk {
-    /// Marks all logs as not fully trustworthy, as a node does when it finds that its files are copies, or damaged.
+    /// Marks all logs as not fully trustworthy, as a node does when it finds that its files are
+    /// copies, or damaged.
     pub fn distrust_logs(&mut self, trust: LogCondition) {
         self.logs
             .values_mut()
@@ -108,7 +112,8 @@ struct OpenReplica {
     list: List,
     /// For each pending command, the highest position that was known when it was issued.
     commands: BTreeMap<u64, u64>,
-    /// For each pending read, by its number, the highest position that was known when it was issued.
+    /// For each pending read, by its number, the highest position that was known when it was
+    /// issued.
     reads: BTreeMap<u64, u64>,
     /// The bytes of the snapshot that it is fetching.
     download: Vec<u8>,
@@ -118,7 +123,8 @@ struct OpenReplica {
     writes: u64,
 }
 
-/// A disk and a program. Its inputs go to the node in the order in which [`Machine::take_input`] returns them.
+/// A disk and a program. Its inputs go to the node in the order in which [`Machine::take_input`]
+/// returns them.
 #[derive(Clone, Debug, Hash)]
 pub struct Machine {
     /// The number by which the judge knows it. Two machines may have the same node id.
@@ -196,7 +202,8 @@ impl Machine {
                 ..Profile::default()
             },
             nonce: seed,
-            // The wall clock is constant here, so the test shows that the registry alone keeps fencing tokens rising.
+            // The wall clock is constant here, so the test shows that the registry alone keeps
+            // fencing tokens rising.
             since_1970: Duration::ZERO,
             listening_time: Duration::ZERO,
             hang_timeout: HANG_TIMEOUT,
@@ -256,8 +263,9 @@ impl Machine {
             .push_back(Input::Replica(ReplicaId::REGISTRY, commands));
     }
 
-    /// Issues a command and a read to each open replica. A former leader still attaches its fence, even if its lease is over. That models a
-    /// process that was paused just after checking its lease.
+    /// Issues a command and a read to each open replica. A former leader still attaches its fence,
+    /// even if its lease is over. That models a process that was paused just after checking its
+    /// lease.
     pub fn work(&mut self, judge: &mut Judge) {
         for (&id, open) in self.replicas.range_mut(LEDGER..) {
             let command = judge.new_command(self.fence.as_ref().map_or(0, |it| it.token));
@@ -297,7 +305,8 @@ impl Machine {
         self.inputs.pop_front()
     }
 
-    /// Carries out an output of the node, or queues it. `global` converts the node's times to true time.
+    /// Carries out an output of the node, or queues it. `global` converts the node's times to true
+    /// time.
     ///
     /// # Panics
     ///

@@ -1,5 +1,5 @@
-//! Runs a fuzz target on its saved corpus, and on random mutations of it, from an ordinary test. Inputs that once crashed the code thus
-//! stay regression tests, without needing a fuzzer.
+//! Runs a fuzz target on its saved corpus, and on random mutations of it, from an ordinary test.
+//! Inputs that once crashed the code thus stay regression tests, without needing a fuzzer.
 
 use std::fs;
 use std::path::Path;
@@ -23,7 +23,8 @@ pub fn replay(corpus: &Path, run: fn(&[u8])) -> usize {
     files(corpus).iter().inspect(|data| run(data)).count()
 }
 
-/// Runs `times` random edits of the files in `corpus`: bytes changed, cut out or taken from another file.
+/// Runs `times` random edits of the files in `corpus`: bytes changed, cut out or taken from another
+/// file.
 ///
 /// # Panics
 /// Panics if `run` does, or the directory can't be read.

@@ -1,5 +1,6 @@
-//! A machine's clock, which may run faster or slower than true time, and stops while the machine is suspended. The engine converts all
-//! times that it exchanges with a node, so that tests can show that leases tolerate clock drift.
+//! A machine's clock, which may run faster or slower than true time, and stops while the machine is
+//! suspended. The engine converts all times that it exchanges with a node, so that tests can show
+//! that leases tolerate clock drift.
 
 use std::time::Duration;
 

@@ -1,5 +1,6 @@
-//! Packets on their way between machines, and the queue that orders them by arrival time. [`Network`](super::Network) creates the packets,
-//! and the engine holds them in [`PacketsInFlight`] until they arrive.
+//! Packets on their way between machines, and the queue that orders them by arrival time.
+//! [`Network`](super::Network) creates the packets, and the engine holds them in
+//! [`PacketsInFlight`] until they arrive.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -47,7 +48,8 @@ pub enum FlightKind {
 /// All packets in flight. Those that arrive at the same time keep their order.
 #[derive(Debug, Default)]
 pub struct PacketsInFlight {
-    /// The arrival time, serial number and index in `slots` of each packet. The heap only moves these small keys, not the packets.
+    /// The arrival time, serial number and index in `slots` of each packet. The heap only moves
+    /// these small keys, not the packets.
     queue: BinaryHeap<Reverse<(Instant, u64, usize)>>,
     /// The packets; `None` marks a free slot.
     slots: Vec<Option<PacketInFlight>>,
@@ -88,7 +90,8 @@ const TYPE_AT: usize = 3;
 /// The length of knet's header before a frame.
 const KNET_LEN: usize = 14;
 
-/// Returns the type of the frame that a datagram carries; `None` for later fragments and for knet's own packets.
+/// Returns the type of the frame that a datagram carries; `None` for later fragments and for knet's
+/// own packets.
 pub(super) fn kind_number(bytes: &[u8]) -> Option<u8> {
     match bytes {
         // Version 1, type data, and the first fragment or none.

@@ -1,5 +1,5 @@
-//! A machine's interface to the cluster's network. The script commands `down`, `flush` and `up` change it, and the network checks it for
-//! every packet.
+//! A machine's interface to the cluster's network. The script commands `down`, `flush` and `up`
+//! change it, and the network checks it for every packet.
 
 use std::net::IpAddr;
 
@@ -58,7 +58,8 @@ impl Interface {
         &self.addresses
     }
 
-    /// Returns true if the interface is up and has this address, so that sockets can be bound to it and neighbours get answers.
+    /// Returns true if the interface is up and has this address, so that sockets can be bound to it
+    /// and neighbours get answers.
     #[must_use]
     pub fn is_usable(&self, address: IpAddr) -> bool {
         self.up && self.addresses().contains(&address)

@@ -1,7 +1,7 @@
 //! Models what really runs on a machine, whatever its resource manager believes.
 //!
-//! The simulated resource agents act on a [`Kernel`]. Like Linux with an address that has a lifetime, it drops a leased resource when the
-//! lease expires, even if the daemon is dead.
+//! The simulated resource agents act on a [`Kernel`]. Like Linux with an address that has a
+//! lifetime, it drops a leased resource when the lease expires, even if the daemon is dead.
 
 use std::collections::BTreeMap;
 
@@ -20,24 +20,26 @@ pub struct HeldResource {
     pub(crate) is_clone: bool,
 }
 
-/// Holds resources, and releases them when their leases end, whatever the state of the node's process. All times are those of
-/// the machine's own clock.
+/// Holds resources, and releases them when their leases end, whatever the state of the node's
+/// process. All times are those of the machine's own clock.
 #[derive(Debug, Default)]
 pub struct Kernel {
     /// The resources on this machine by name, including those whose leases have expired.
     held: BTreeMap<String, HeldResource>,
-    /// The resources that the current process has started, each with the end of its lease. Only these can be renewed.
+    /// The resources that the current process has started, each with the end of its lease. Only
+    /// these can be renewed.
     started: BTreeMap<String, Option<Instant>>,
     /// Starts in progress, with the end of their leases.
     starting: BTreeMap<String, Instant>,
     /// The time at which another node last revoked this machine's leases.
     revoked: Option<Instant>,
-    /// The revocation nonce that a request must present to revoke the leases. It outlives the daemon's process.
+    /// The revocation nonce that a request must present to revoke the leases. It outlives the
+    /// daemon's process.
     pub ticket: Option<RevocationNonce>,
 }
 
-/// Returns the name under which a machine holds the promoted role of a resource. It is tracked as a resource of its own, because at most
-/// one machine may have it.
+/// Returns the name under which a machine holds the promoted role of a resource. It is tracked as a
+/// resource of its own, because at most one machine may have it.
 fn promoted_name(resource: &str) -> String {
     format!("{resource} (promoted)")
 }
@@ -58,7 +60,8 @@ impl Kernel {
         is_held(self.held.get(resource).map(|held| &held.until), now)
     }
 
-    /// Returns true if the current process believes it has a lease. Other nodes may have made the kernel release it.
+    /// Returns true if the current process believes it has a lease. Other nodes may have made the
+    /// kernel release it.
     pub(crate) fn is_leased(&self, now: Instant, resource: &str) -> bool {
         is_held(self.started.get(resource), now)
     }
@@ -161,7 +164,8 @@ impl Kernel {
         self.held.retain(|_, held| held.until.is_none());
     }
 
-    /// Handles another node's request to revoke the leases. Returns true if it had the right nonce and was obeyed.
+    /// Handles another node's request to revoke the leases. Returns true if it had the right nonce
+    /// and was obeyed.
     pub fn on_request(&mut self, now: Instant, ticket: RevocationNonce) -> bool {
         let obeys = self.ticket == Some(ticket);
         if obeys {

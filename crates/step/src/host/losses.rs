@@ -1,5 +1,5 @@
-//! Counts the datagrams that the simulated network loses, by time, path and cause. Timelines and diagrams use the counts to show why two
-//! nodes didn't hear each other.
+//! Counts the datagrams that the simulated network loses, by time, path and cause. Timelines and
+//! diagrams use the counts to show why two nodes didn't hear each other.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -57,7 +57,8 @@ impl fmt::Display for LossCause {
 /// The length of the time slots by which losses are counted.
 pub const SLOT: Duration = Duration::from_millis(100);
 
-/// Losses by slot, sender, receiver and cause. The receiver is the machine that should have the address, or 0 if there is none.
+/// Losses by slot, sender, receiver and cause. The receiver is the machine that should have the
+/// address, or 0 if there is none.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
     /// The counts; a slot is the time divided by [`SLOT`].

@@ -1,5 +1,5 @@
-//! The simulated machines, shared by both engines: an interface with addresses that come and go, a socket, a neighbour table, and
-//! the network between the machines.
+//! The simulated machines, shared by both engines: an interface with addresses that come and go, a
+//! socket, a neighbour table, and the network between the machines.
 
 mod clock;
 mod flight;

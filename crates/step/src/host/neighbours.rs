@@ -1,6 +1,7 @@
 //! A machine's neighbour (ARP) table, which maps each address to the host that answered for it.
 //!
-//! It matters when two hosts have the same address: the sender keeps using the host that answered first.
+//! It matters when two hosts have the same address: the sender keeps using the host that answered
+//! first.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -17,8 +18,8 @@ pub(super) enum Owner {
     Outside,
 }
 
-/// Time for which Linux keeps sending to an owner that doesn't answer before it resolves the address again:
-/// `delay_first_probe_time`, 5 s, and three probes a second apart.
+/// Time for which Linux keeps sending to an owner that doesn't answer before it resolves the
+/// address again: `delay_first_probe_time`, 5 s, and three probes a second apart.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The neighbour table of one machine.

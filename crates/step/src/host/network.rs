@@ -1,7 +1,7 @@
 //! The simulated network, which decides whether, where, when and how often a datagram arrives.
 //!
-//! Both engines call [`Network::send`] for each datagram, hold the resulting packets until their arrival time, and then call
-//! [`Network::arrive`]. All random choices derive from one seed.
+//! Both engines call [`Network::send`] for each datagram, hold the resulting packets until their
+//! arrival time, and then call [`Network::arrive`]. All random choices derive from one seed.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -20,7 +20,8 @@ use super::{Bound, Interface, Processors, Socket, Traffic};
 use crate::Rng;
 use crate::script::{Link, ScriptCommand};
 
-/// The maximum number of packets that are queued for a stalled machine. Further packets are dropped.
+/// The maximum number of packets that are queued for a stalled machine. Further packets are
+/// dropped.
 const WAITING_MAX: usize = 1000;
 
 /// The bytes that Ethernet, IPv4 and UDP put before a datagram, as an interface counts them.
@@ -46,8 +47,8 @@ struct Endpoint {
     interface: Interface,
     /// The machine's ARP table.
     neighbours: Neighbours,
-    /// Decides which host answers this machine first if two have the same address. It is a separate generator, so that a seed has the same
-    /// winners whatever the daemons send.
+    /// Decides which host answers this machine first if two have the same address. It is a separate
+    /// generator, so that a seed has the same winners whatever the daemons send.
     races: Rng,
     /// The machines at which a second owner of this machine's addresses answers first; `None` if
     /// that is a race.
@@ -79,7 +80,8 @@ pub struct Network {
     losses: Losses,
     /// The counts of sent datagrams, by type of frame.
     traffic: Traffic,
-    /// The length of all packets so far, lost or not, with their headers. Unlike `traffic`, it includes pings and refusals.
+    /// The length of all packets so far, lost or not, with their headers. Unlike `traffic`, it
+    /// includes pings and refusals.
     bytes_sent: u64,
     /// The processors, which delay the daemons' packets.
     pub processors: Processors,
@@ -224,7 +226,8 @@ impl Network {
         self.endpoint(node).neighbours.forget();
     }
 
-    /// Sets the properties of the paths from each of `from` to each of `to`. If `link.only` is set, only that knet link is changed.
+    /// Sets the properties of the paths from each of `from` to each of `to`. If `link.only` is set,
+    /// only that knet link is changed.
     fn set_link(&mut self, from: &[NodeId], to: &[NodeId], link: &Link) {
         for (a, b) in from.iter().flat_map(|&a| to.iter().map(move |&b| (a, b))) {
             let Some(place) = link.only else {
@@ -244,7 +247,8 @@ impl Network {
         self.paths.heal();
     }
 
-    /// Returns true if all datagrams between the machines arrive soon, once and in order, and no other machine has their addresses.
+    /// Returns true if all datagrams between the machines arrive soon, once and in order, and no
+    /// other machine has their addresses.
     #[must_use]
     pub fn is_steady(&self) -> bool {
         self.duplicate_addresses.is_empty() && self.paths.is_steady()
@@ -282,14 +286,15 @@ impl Network {
         self.traffic
     }
 
-    /// Returns the bytes that all machines have sent so far, with the headers of Ethernet, IP and UDP. A multicast counts once for
-    /// each receiver.
+    /// Returns the bytes that all machines have sent so far, with the headers of Ethernet, IP and
+    /// UDP. A multicast counts once for each receiver.
     #[must_use]
     pub fn bytes_sent(&self) -> u64 {
         self.bytes_sent
     }
 
-    /// Sends a datagram from a machine's daemon. `fly` is called for each copy in flight with its arrival time.
+    /// Sends a datagram from a machine's daemon. `fly` is called for each copy in flight with its
+    /// arrival time.
     pub fn send(
         &mut self,
         now: Instant,
@@ -324,7 +329,8 @@ impl Network {
         self.endpoint(from).sockets = sockets;
     }
 
-    /// Sends a datagram from a socket to one address, or to all other machines if the address is the socket's multicast group.
+    /// Sends a datagram from a socket to one address, or to all other machines if the address is
+    /// the socket's multicast group.
     fn send_from_socket(
         &mut self,
         now: Instant,
@@ -376,7 +382,8 @@ impl Network {
         owner.map_or(NodeId(0), |(&node, _)| node)
     }
 
-    /// Returns the machine that receives datagrams to an address, according to the sender's neighbour table.
+    /// Returns the machine that receives datagrams to an address, according to the sender's
+    /// neighbour table.
     fn owner(&mut self, now: Instant, from: NodeId, address: IpAddr) -> Option<NodeId> {
         // Nearly always, the owner is known and still has the address.
         if let Some(node) = self.endpoints[&from].neighbours.answering_owner(address)
@@ -384,7 +391,8 @@ impl Network {
         {
             return Some(node);
         }
-        // The sender's table is taken out, because it is modified while the interfaces of all machines are read.
+        // The sender's table is taken out, because it is modified while the interfaces of all
+        // machines are read.
         let mut neighbours = std::mem::take(&mut self.endpoint(from).neighbours);
         let mut races = self.endpoint(from).races.clone();
         let (stations, duplicate_addresses) = (&self.endpoints, &self.duplicate_addresses);
@@ -424,7 +432,8 @@ impl Network {
         None
     }
 
-    /// Puts a packet on its path, and calls `fly` for each copy that will arrive, or for the ICMP error if a filter rejects it.
+    /// Puts a packet on its path, and calls `fly` for each copy that will arrive, or for the ICMP
+    /// error if a filter rejects it.
     fn transmit(
         &mut self,
         now: Instant,
@@ -454,8 +463,8 @@ impl Network {
         }
     }
 
-    /// Handles the arrival of a datagram, and returns whether the daemon gets it. If no socket is bound, the machine's kernel
-    /// refuses it.
+    /// Handles the arrival of a datagram, and returns whether the daemon gets it. If no socket is
+    /// bound, the machine's kernel refuses it.
     pub fn arrive(&mut self, now: Instant, flight: &PacketInFlight) -> Arrival {
         if let Some(waiting) = &mut self.endpoint(flight.to).waiting {
             if waiting.len() < WAITING_MAX {
@@ -556,7 +565,8 @@ impl Network {
         }
     }
 
-    /// Sends a datagram from the socket with the address `source`. If `source` is `None`, sends a ping instead.
+    /// Sends a datagram from the socket with the address `source`. If `source` is `None`, sends a
+    /// ping instead.
     pub fn send_from(
         &mut self,
         now: Instant,
@@ -583,8 +593,8 @@ impl Network {
         !is_up || link.is_some_and(|link| link.cut || link.refused)
     }
 
-    /// Sends a machine's answer to a packet back to the sender: a pong for a ping, and otherwise an ICMP error. Returns the arrival time
-    /// and the answer, or `None` if the return path loses it.
+    /// Sends a machine's answer to a packet back to the sender: a pong for a ping, and otherwise an
+    /// ICMP error. Returns the arrival time and the answer, or `None` if the return path loses it.
     pub fn answer(
         &mut self,
         now: Instant,
@@ -628,8 +638,8 @@ impl Network {
         peer.map(|&(node, _)| node)
     }
 
-    /// Returns the arrival time of a datagram that is sent now outside the daemon's sockets, such as a lease revocation; `None` if it is
-    /// lost.
+    /// Returns the arrival time of a datagram that is sent now outside the daemon's sockets, such
+    /// as a lease revocation; `None` if it is lost.
     pub fn arrival_time(&mut self, now: Instant, from: NodeId, to: NodeId) -> Option<Instant> {
         let link = self.paths.usual_link(from, to);
         let works = |node| self.interface(node).is_up() && self.endpoints[&node].waiting.is_none();

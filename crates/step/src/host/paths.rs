@@ -1,6 +1,7 @@
 //! The one-way paths between the machines, which lose, delay, queue and duplicate packets.
 //!
-//! Scripts set each path's [`Link`] properties, and [`Network`](super::Network) asks [`Paths::arrival_times`] what happens to each packet.
+//! Scripts set each path's [`Link`] properties, and [`Network`](super::Network) asks
+//! [`Paths::arrival_times`] what happens to each packet.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -15,7 +16,8 @@ use super::losses::LossCause;
 use crate::Rng;
 use crate::script::{End, Link};
 
-/// The longest delay of a path that counts as steady. With a longer delay, timers may expire although nothing is lost.
+/// The longest delay of a path that counts as steady. With a longer delay, timers may expire
+/// although nothing is lost.
 const DELAY_STEADY_MAX: Duration = Duration::from_millis(20);
 
 /// The bytes that Ethernet, IP and UDP add to a datagram.
@@ -47,15 +49,17 @@ impl Path {
 pub(super) struct Paths {
     /// The paths that were configured or used, by sender and receiver.
     known: BTreeMap<(NodeId, NodeId), Path>,
-    /// The time at which each rate-limited queue will be empty, by its sender and receiver. `None` means that all senders, or all
-    /// receivers, share the queue.
+    /// The time at which each rate-limited queue will be empty, by its sender and receiver. `None`
+    /// means that all senders, or all receivers, share the queue.
     queues: BTreeMap<(Option<NodeId>, Option<NodeId>), Instant>,
-    /// The losses that a script has requested: the receiver, the type of frame, and how many more are to be dropped.
+    /// The losses that a script has requested: the receiver, the type of frame, and how many more
+    /// are to be dropped.
     drops: Vec<(NodeId, Kind, u32)>,
 }
 
 impl Paths {
-    /// Sets the properties of a path. With a `network`, they only apply to destination addresses in that network.
+    /// Sets the properties of a path. With a `network`, they only apply to destination addresses in
+    /// that network.
     pub(super) fn set(&mut self, path: (NodeId, NodeId), network: Option<u64>, link: Link) {
         let path = self.known.entry(path).or_default();
         if let Some(network) = network {
@@ -124,7 +128,8 @@ impl Paths {
             return Err(Fate::Lost(LossCause::Chosen));
         }
         let (mut sent, mut last) = (now, path.last);
-        // On a rate-limited path, the packet waits behind earlier ones, and is dropped if the queue is too long.
+        // On a rate-limited path, the packet waits behind earlier ones, and is dropped if the queue
+        // is too long.
         if link.rate > 0 {
             let from = (link.shared != Some(End::Receiver)).then_some(flight.from);
             let to = (link.shared != Some(End::Sender)).then_some(flight.to);
@@ -144,7 +149,8 @@ impl Paths {
             } else if rng.chance(link.reorder) {
                 at + rng.duration(link.late_max())
             } else {
-                // Despite jitter, a packet that isn't chosen for reordering never overtakes an earlier one.
+                // Despite jitter, a packet that isn't chosen for reordering never overtakes an
+                // earlier one.
                 last = at.max(last);
                 last
             }
@@ -178,7 +184,8 @@ mod tests {
     use super::*;
     use crate::host::Encryption;
 
-    /// Returns the milliseconds after which packets of these lengths arrive, if they are all sent at once.
+    /// Returns the milliseconds after which packets of these lengths arrive, if they are all sent
+    /// at once.
     fn carried(link: Link, kind: FlightKind, lengths: &[usize]) -> Vec<Option<u128>> {
         let (mut paths, mut rng) = (Paths::default(), Rng::new(1));
         paths.set((NodeId(1), NodeId(2)), None, link);

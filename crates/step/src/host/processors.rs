@@ -1,7 +1,7 @@
 //! The processor time that daemons spend on datagrams.
 //!
-//! Without this cost, a change of membership in which every node sends to every other node would be as quick in a large ring as in a small
-//! ring, and no timer would ever be late.
+//! Without this cost, a change of membership in which every node sends to every other node would be
+//! as quick in a large ring as in a small ring, and no timer would ever be late.
 
 use std::time::Duration;
 
@@ -17,13 +17,14 @@ const WAKEUP_DATAGRAMS: u32 = 2;
 pub struct ProcessorCost {
     /// The time for sending or for receiving one datagram, in µs.
     pub datagram_us: u32,
-    /// The number of cores that all daemons share, as on a testbed; 0 if each daemon has its own core.
+    /// The number of cores that all daemons share, as on a testbed; 0 if each daemon has its own
+    /// core.
     pub shared_cores: u32,
 }
 
 impl ProcessorCost {
-    /// A core of a virtual machine for each daemon. 48 real daemons on two cores handled 25,800 encrypted packets for a kill that took
-    /// 0.48 s (`docs/measurements/tables/scale.txt`).
+    /// A core of a virtual machine for each daemon. 48 real daemons on two cores handled 25,800
+    /// encrypted packets for a kill that took 0.48 s (`docs/measurements/tables/scale.txt`).
     pub const USUAL: Self = Self {
         datagram_us: 20,
         shared_cores: 0,

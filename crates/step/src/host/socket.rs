@@ -1,5 +1,6 @@
-//! A simulated daemon's UDP socket: what it is bound to, whom it sends to, and which datagrams it accepts. The module `start` derives the
-//! sockets from a machine's corosync.conf, and the network uses them to route datagrams.
+//! A simulated daemon's UDP socket: what it is bound to, whom it sends to, and which datagrams it
+//! accepts. The module `start` derives the sockets from a machine's corosync.conf, and the network
+//! uses them to route datagrams.
 
 use std::net::IpAddr;
 
@@ -16,7 +17,8 @@ pub enum Bound {
     Closed,
 }
 
-/// How a daemon protects its datagrams. Nothing is really encrypted: the network only compares the sender's key with the receiver's.
+/// How a daemon protects its datagrams. Nothing is really encrypted: the network only compares the
+/// sender's key with the receiver's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encryption {
     /// No encryption, as with udpu since corosync 3.0.

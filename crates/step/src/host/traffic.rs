@@ -1,5 +1,5 @@
-//! Counts the datagrams and bytes that the daemons send, by type of Totem frame. Tests and benchmarks use the counts to bound the cost of
-//! the protocol.
+//! Counts the datagrams and bytes that the daemons send, by type of Totem frame. Tests and
+//! benchmarks use the counts to bound the cost of the protocol.
 
 use std::ops::Sub;
 
@@ -17,8 +17,8 @@ pub struct Amount {
     pub bytes: u64,
 }
 
-/// The traffic of all daemons. With udpu, a message to all nodes is counted once per peer, as it is sent to each one separately;
-/// with multicast it is counted once.
+/// The traffic of all daemons. With udpu, a message to all nodes is counted once per peer, as it is
+/// sent to each one separately; with multicast it is counted once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic([Amount; Kind::ALL.len()]);
 

@@ -1,11 +1,13 @@
-//! Models how corosync 2.x (up to 2.4.4) polls its network interface, and what happens to the daemon when the interface is gone. Both
-//! engines use it for machines that run those versions.
+//! Models how corosync 2.x (up to 2.4.4) polls its network interface, and what happens to the
+//! daemon when the interface is gone. Both engines use it for machines that run those versions.
 //!
-//! While a node is alone or has lost its token, it checks its interface once a second (`totem.downcheck`). If the interface is gone, the
-//! node closes its socket and listens on 127.0.0.1 under the same node id, but still sends to the members' real addresses. It is then
-//! send-only: it doesn't even receive its own messages, and its view of the membership is frozen. The check that finds the address again
-//! restores the socket. If only one check found the interface gone, the daemon continues. After more than one, the node finds itself on its
-//! own failed list when the consensus timeout next expires, and aborts.
+//! While a node is alone or has lost its token, it checks its interface once a second
+//! (`totem.downcheck`). If the interface is gone, the node closes its socket and listens on
+//! 127.0.0.1 under the same node id, but still sends to the members' real addresses. It is then
+//! send-only: it doesn't even receive its own messages, and its view of the membership is frozen.
+//! The check that finds the address again restores the socket. If only one check found the
+//! interface gone, the daemon continues. After more than one, the node finds itself on its own
+//! failed list when the consensus timeout next expires, and aborts.
 //!
 //! Only this measured behaviour is modelled: a send-only node handles neither datagrams nor timers.
 
@@ -13,9 +15,9 @@ use std::time::Duration;
 
 use ringwright_totem::Instant;
 
-/// How many consensus timeouts a daemon that started without a usable interface needs to form a ring, after the check that finds the
-/// interface. Measured: 4.0 to 4.7 s with a token timeout of 1 s, and 6.3 to 7.1 s with 1.65 s, each including up to a second until that
-/// check.
+/// How many consensus timeouts a daemon that started without a usable interface needs to form a
+/// ring, after the check that finds the interface. Measured: 4.0 to 4.7 s with a token timeout of
+/// 1 s, and 6.3 to 7.1 s with 1.65 s, each including up to a second until that check.
 const START_CONSENSUSES: u32 = 3;
 
 /// What happens to the daemon when the poll's deadline is handled.
@@ -27,7 +29,8 @@ pub enum PollOutcome {
     BecomesSendOnly,
     /// The interface is back, and the daemon receives again.
     Receives,
-    /// The interface is back and the socket is bound to it again, but the daemon needs time to recover.
+    /// The interface is back and the socket is bound to it again, but the daemon needs time to
+    /// recover.
     Rebinds,
     /// The daemon's assertion fails.
     Aborts,
@@ -38,7 +41,8 @@ pub enum PollOutcome {
 enum State {
     /// The daemon receives normally.
     Receiving,
-    /// The daemon is bound to 127.0.0.1. The number counts the checks that found the interface gone; `None` if it was gone from the start.
+    /// The daemon is bound to 127.0.0.1. The number counts the checks that found the interface
+    /// gone; `None` if it was gone from the start.
     SendOnly(Option<u32>),
     /// The daemon is bound to its real address again, and receives from this time on.
     ReceivesAt(Instant),
@@ -81,8 +85,8 @@ impl InterfacePoll {
         self.state != State::Receiving
     }
 
-    /// Returns the next deadline. `is_searching` means that the node is alone or has lost its token. Otherwise it skips its checks, but
-    /// later checks stay on the same one-second grid.
+    /// Returns the next deadline. `is_searching` means that the node is alone or has lost its
+    /// token. Otherwise it skips its checks, but later checks stay on the same one-second grid.
     pub fn deadline(&self, now: Instant, is_searching: bool) -> Option<Instant> {
         match self.state {
             State::Receiving if !is_searching => None,
@@ -102,7 +106,8 @@ impl InterfacePoll {
         }
     }
 
-    /// Handles the deadline. `is_usable` tells whether the interface is up and has the daemon's address.
+    /// Handles the deadline. `is_usable` tells whether the interface is up and has the daemon's
+    /// address.
     pub fn check(&mut self, now: Instant, is_usable: bool) -> PollOutcome {
         match self.state {
             State::ReceivesAt(_) => {

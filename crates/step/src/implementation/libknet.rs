@@ -1,7 +1,9 @@
-//! Models libknet 1.25 as corosync 3.1.7 uses it: pings determine which links are up, and probes find the maximum packet size.
+//! Models libknet 1.25 as corosync 3.1.7 uses it: pings determine which links are up, and probes
+//! find the maximum packet size.
 //!
-//! The `Step` engine uses this model on machines that run corosync, in place of ringwright's own knet. Its behaviour was measured on real
-//! nodes. Encryption is not modelled: the simulated network compares keys instead.
+//! The `Step` engine uses this model on machines that run corosync, in place of ringwright's own
+//! knet. Its behaviour was measured on real nodes. Encryption is not modelled: the simulated
+//! network compares keys instead.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -75,7 +77,8 @@ struct Link {
     pinged: Option<Instant>,
     /// The time of the last pong that was received.
     ponged: Option<Instant>,
-    /// The network has refused a datagram: the link goes down at the next check, and answers no pings until then.
+    /// The network has refused a datagram: the link goes down at the next check, and answers no
+    /// pings until then.
     is_refused: bool,
     /// The factor that the next adjustment lowers by one, and then applies; see [`BACKOFF`].
     backoff: u32,
@@ -159,7 +162,8 @@ impl Link {
         };
     }
 
-    /// Handles the pong for a ping that was `sent` at that time. Returns true if it brings the link up.
+    /// Handles the pong for a ping that was `sent` at that time. Returns true if it brings the link
+    /// up.
     fn pong(&mut self, now: Instant, sent: Instant) -> bool {
         self.ponged = Some(now);
         if self.is_up || now.since(sent) > self.settings.ping_timeout {
@@ -317,7 +321,8 @@ impl Libknet {
         });
     }
 
-    /// Searches for the longest packet that arrives: the interface's MTU first, then by bisection. A lost probe was too long.
+    /// Searches for the longest packet that arrives: the interface's MTU first, then by bisection.
+    /// A lost probe was too long.
     fn try_size(&mut self, now: Instant, index: usize) {
         let link = &mut self.links[index];
         if !link.is_up || self.size.is_some() {
@@ -354,7 +359,8 @@ impl Libknet {
         self.transmit(index, Body::Probe(probe));
     }
 
-    /// Handles the reply to an MTU probe of this size, and continues the search with a larger probe.
+    /// Handles the reply to an MTU probe of this size, and continues the search with a larger
+    /// probe.
     fn reply(&mut self, now: Instant, index: usize, size: u16) {
         let link = &mut self.links[index];
         let until = now + link.timeout();

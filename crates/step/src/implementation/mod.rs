@@ -1,8 +1,9 @@
-//! The cluster software that a simulated machine runs: ringwright, or a model of one version of corosync.
+//! The cluster software that a simulated machine runs: ringwright, or a model of one version of
+//! corosync.
 //!
-//! All of them use ringwright's protocol code. The models add corosync's defaults and those of its behaviours that can split a cluster, as
-//! measured with corosync 2.3.3, 2.4.3 and 3.1.7 on hosts in network namespaces. They exist for comparison only, and aren't part of the
-//! daemon.
+//! All of them use ringwright's protocol code. The models add corosync's defaults and those of its
+//! behaviours that can split a cluster, as measured with corosync 2.3.3, 2.4.3 and 3.1.7 on hosts
+//! in network namespaces. They exist for comparison only, and aren't part of the daemon.
 
 mod interface_poll;
 mod libknet;
@@ -101,7 +102,8 @@ impl Implementation {
         self == Self::Ringwright
     }
 
-    /// Returns the meaning that this implementation gives to `two_node: 1`. Only ringwright honours the variant `written` in the file.
+    /// Returns the meaning that this implementation gives to `two_node: 1`. Only ringwright honours
+    /// the variant `written` in the file.
     #[must_use]
     pub fn two_node(self, written: TwoNode) -> TwoNode {
         match self {
@@ -110,8 +112,8 @@ impl Implementation {
         }
     }
 
-    /// Returns the timing keys with this implementation's defaults: a token of 1000 ms in 2.3.3, plus 650 ms for each node beyond
-    /// two in 2.4.3, and 3000 ms plus the same since 3.1.
+    /// Returns the timing keys with this implementation's defaults: a token of 1000 ms in 2.3.3,
+    /// plus 650 ms for each node beyond two in 2.4.3, and 3000 ms plus the same since 3.1.
     #[must_use]
     pub fn timing_keys(self, written: &TimingKeys) -> TimingKeys {
         let mut keys = written.clone();
@@ -124,8 +126,9 @@ impl Implementation {
         keys
     }
 
-    /// Returns the delay between the start of a daemon and its search for its own address. corosync loads its services first: in
-    /// measurements, it found an address that appeared 0.1 s late in 12 of 12 trials, and one that appeared 0.3 s late in none of 8.
+    /// Returns the delay between the start of a daemon and its search for its own address. corosync
+    /// loads its services first: in measurements, it found an address that appeared 0.1 s late in
+    /// 12 of 12 trials, and one that appeared 0.3 s late in none of 8.
     #[must_use]
     pub fn startup_delay(self, rng: &mut Rng) -> Duration {
         match self {

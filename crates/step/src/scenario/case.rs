@@ -1,5 +1,5 @@
-//! A [`Case`] is a scenario with concrete parameters, drawn from a seed. Running it on an engine gives a [`Run`]: the timeline, the final
-//! outcome, and any unmet expectations.
+//! A [`Case`] is a scenario with concrete parameters, drawn from a seed. Running it on an engine
+//! gives a [`Run`]: the timeline, the final outcome, and any unmet expectations.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -66,7 +66,8 @@ pub struct Case {
     pub until: Instant,
     /// The expectations.
     pub expectations: Vec<Expectation>,
-    /// The names and values of the parameters that were drawn from the seed. They are only for display.
+    /// The names and values of the parameters that were drawn from the seed. They are only for
+    /// display.
     pub parameters: Vec<(&'static str, Duration)>,
 }
 
@@ -75,7 +76,8 @@ pub struct Case {
 pub struct Run {
     /// The membership and quorum that each node reports at the end.
     pub outcome: Outcome,
-    /// The membership and quorum that each node reports at [`Case::observation_time`]. Sweeps count these.
+    /// The membership and quorum that each node reports at [`Case::observation_time`]. Sweeps count
+    /// these.
     pub seen: Outcome,
     /// Everything needed to draw the run.
     pub timeline: Timeline,
@@ -139,7 +141,8 @@ impl Case {
         }
     }
 
-    /// Returns the time at which the outcome is most informative: just before the repair, or at the end.
+    /// Returns the time at which the outcome is most informative: just before the repair, or at the
+    /// end.
     #[must_use]
     pub fn observation_time(&self) -> Instant {
         let before = |repair: Instant| {

@@ -1,5 +1,5 @@
-//! A small text language for what a scenario expects of its run. Each line is one [`Expectation`], which is checked against the run's
-//! [`Timeline`].
+//! A small text language for what a scenario expects of its run. Each line is one [`Expectation`],
+//! which is checked against the run's [`Timeline`].
 //!
 //! | Line | What must hold |
 //! |---|---|
@@ -11,9 +11,9 @@
 //! | `rings 2 during 20..32: every 1.3T` | node 2 installs a ring at this interval, within 25 % |
 //! | `rings 1 during 20..32: 1` | node 1 installs this number of rings |
 //!
-//! Times are sums of seconds and multiples of the token timeout `T`. `VIEWS` is an [`Outcome`], and may leave nodes out. With `at`, the
-//! views may also appear up to `0.2T` earlier. An idle ring holds its token for that long, so the token timeout may already be running when
-//! a fault begins.
+//! Times are sums of seconds and multiples of the token timeout `T`. `VIEWS` is an [`Outcome`], and
+//! may leave nodes out. With `at`, the views may also appear up to `0.2T` earlier. An idle ring
+//! holds its token for that long, so the token timeout may already be running when a fault begins.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Scenarios in which master1 is cut off from the network, or its process is paused. Each function returns the script and the expectations
-//! of one scenario.
+//! Scenarios in which master1 is cut off from the network, or its process is paused. Each function
+//! returns the script and the expectations of one scenario.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -67,9 +67,9 @@ fn pause(draft: &mut CaseBuilder) -> ScenarioText {
          by 10.5+{pause:.3}: 1,2,3:{{1,2,3}}Q
          end: 1,2,3:{{1,2,3}}Q"
     );
-    // `lost` is when the others declare the token lost, and `apart` when they continue without master1. Both may be `early` or `late` by
-    // that many seconds. An idle ring holds its token for up to a fifth of the timeout, so the token may already be that old when master1
-    // stops.
+    // `lost` is when the others declare the token lost, and `apart` when they continue without
+    // master1. Both may be `early` or `late` by that many seconds. An idle ring holds its token for
+    // up to a fifth of the timeout, so the token may already be that old when master1 stops.
     let (lost, apart, early, late) = match draft.implementation {
         Implementation::Ringwright => (2.1, 2.3, 0.4, 0.4),
         _ => (token, 2.2 * token, 0.3 * token, 0.1 * token),

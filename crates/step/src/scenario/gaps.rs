@@ -1,5 +1,6 @@
-//! Scenarios in which master1's network interface disappears for a while (the *gap*): it goes down, loses its addresses, and comes up
-//! again. Vagrant does this at every start of a virtual machine. corosync 2.x may abort as a result; see `implementation::interface_poll`.
+//! Scenarios in which master1's network interface disappears for a while (the *gap*): it goes down,
+//! loses its addresses, and comes up again. Vagrant does this at every start of a virtual machine.
+//! corosync 2.x may abort as a result; see `implementation::interface_poll`.
 
 use std::fmt::Write;
 use std::time::Duration;
@@ -66,11 +67,12 @@ fn gap_of_a_member(gap: f64) -> String {
     format!("{START}10s down 1; 10s flush 1; {back:.6}s up 1")
 }
 
-/// The margin in seconds around a threshold within which either result is accepted, because it depends on where the token is when the gap
-/// begins.
+/// The margin in seconds around a threshold within which either result is accepted, because it
+/// depends on where the token is when the gap begins.
 const MARGIN: f64 = 0.5;
 
-/// The scenario `gap-member`. It has no repair time, so sweeps count the final state, which shows whether master1 survived the gap.
+/// The scenario `gap-member`. It has no repair time, so sweeps count the final state, which shows
+/// whether master1 survived the gap.
 fn member(draft: &mut CaseBuilder) -> ScenarioText {
     let gap = draft.time("g", 0.1, 6.0);
     ScenarioText {
@@ -122,8 +124,9 @@ fn falls_back(gap: f64, token: f64) -> String {
     }
 }
 
-/// Returns the expectations for ringwright, which the kernel notifies when its address is gone. Whatever the token timeout, the node is
-/// alone after 0.4 s, which is twice the time that it allows the others for an answer. It rejoins them as soon as the address is back.
+/// Returns the expectations for ringwright, which the kernel notifies when its address is gone.
+/// Whatever the token timeout, the node is alone after 0.4 s, which is twice the time that it
+/// allows the others for an answer. It rejoins them as soon as the address is back.
 fn notices_at_once(gap: f64) -> String {
     let back = 10.0 + gap;
     let together = format!(

@@ -1,7 +1,9 @@
-//! Named scenarios that show how a cluster of three nodes can split, or otherwise go wrong. `ringwright sim` runs them.
+//! Named scenarios that show how a cluster of three nodes can split, or otherwise go wrong.
+//! `ringwright sim` runs them.
 //!
-//! Each scenario has a script of faults, and expectations that were measured on real corosync. All use the corosync.conf of one user's bug
-//! report, "the report", in which the node master1 sometimes formed a cluster of its own; see [`master1`].
+//! Each scenario has a script of faults, and expectations that were measured on real corosync. All
+//! use the corosync.conf of one user's bug report, "the report", in which the node master1
+//! sometimes formed a cluster of its own; see [`master1`].
 //!
 //! ```
 //! use ringwright_step::scenario::{self, Options};
@@ -33,7 +35,8 @@ pub use expect::{Expectation, ExpectationError};
 
 /// The corosync.conf from the bug report, verbatim; `bindnetaddr` is that of the first node.
 pub const REPORT: &str = include_str!("conf/report.conf");
-/// The names that the bug report's text gives to nodes 1 to 3. Its corosync.conf has other names, which were copied from a tutorial.
+/// The names that the bug report's text gives to nodes 1 to 3. Its corosync.conf has other names,
+/// which were copied from a tutorial.
 pub const REPORT_NAMES: [&str; 3] = ["master1", "master2", "master3"];
 /// A variant of [`REPORT`] whose nodelist only has the first node.
 pub const ALONE: &str = include_str!("conf/alone.conf");
@@ -94,15 +97,16 @@ struct ScenarioText {
     script: String,
     /// The expectations, one per line, in the syntax of [`Expectation`].
     expect: String,
-    /// The time at which the script undoes the fault, if it does. Sweeps count the state just before that time, because the final state
-    /// only shows that the repair works.
+    /// The time at which the script undoes the fault, if it does. Sweeps count the state just
+    /// before that time, because the final state only shows that the repair works.
     repair: Option<Duration>,
     /// The end of the run.
     until: Duration,
 }
 
 impl CaseBuilder {
-    /// Draws a time between `from` and `to` seconds, records it under `name`, and returns it in seconds.
+    /// Draws a time between `from` and `to` seconds, records it under `name`, and returns it in
+    /// seconds.
     fn time(&mut self, name: &'static str, from: f64, to: f64) -> f64 {
         let (from, to) = (Duration::from_secs_f64(from), Duration::from_secs_f64(to));
         let drawn = from + self.rng.duration(to.saturating_sub(from));
@@ -112,16 +116,18 @@ impl CaseBuilder {
         drawn.as_secs_f64()
     }
 
-    /// Returns true if a partition is quorate exactly when it has a majority. That holds for ringwright, and for any implementation without
-    /// `two_node`.
+    /// Returns true if a partition is quorate exactly when it has a majority. That holds for
+    /// ringwright, and for any implementation without `two_node`.
     fn is_safe(&self) -> bool {
         !self.two_node || self.implementation == Implementation::Ringwright
     }
 
-    /// Returns the latest time at which three nodes that started together at zero are in one ring, in the syntax of expectations.
+    /// Returns the latest time at which three nodes that started together at zero are in one ring,
+    /// in the syntax of expectations.
     ///
-    /// corosync usually needs less than a second. But in about one start in a thousand, two nodes agree on a ring just as the third sends
-    /// its JOIN. The node that received the JOIN then doesn't forward the commit token, and the other ignores JOINs until the token timeout
+    /// corosync usually needs less than a second. But in about one start in a thousand, two nodes
+    /// agree on a ring just as the third sends its JOIN. The node that received the JOIN then
+    /// doesn't forward the commit token, and the other ignores JOINs until the token timeout
     /// expires. ringwright doesn't ignore them (docs/internals/protocol.md).
     fn formed_by(&self) -> &'static str {
         match self.implementation {
@@ -130,8 +136,9 @@ impl CaseBuilder {
         }
     }
 
-    /// Returns the time from a cut until both sides have separate rings, in the syntax of expectations. corosync waits for the token
-    /// timeout `T` and then for consensus. ringwright's fast failure detection takes 2.3 s here.
+    /// Returns the time from a cut until both sides have separate rings, in the syntax of
+    /// expectations. corosync waits for the token timeout `T` and then for consensus. ringwright's
+    /// fast failure detection takes 2.3 s here.
     fn split_after(&self) -> &'static str {
         match self.implementation {
             Implementation::Ringwright => "2.3",

@@ -1,5 +1,6 @@
-//! Scenarios with asymmetric network faults: paths that only work in one direction, or only between some nodes. Totem assumes symmetric
-//! connectivity, so these scenarios show how often the nodes re-form their ring.
+//! Scenarios with asymmetric network faults: paths that only work in one direction, or only between
+//! some nodes. Totem assumes symmetric connectivity, so these scenarios show how often the nodes
+//! re-form their ring.
 
 use std::time::Duration;
 
@@ -34,7 +35,8 @@ pub(super) const ALL: &[Scenario] = &[
     },
 ];
 
-/// Returns the time from which rings form at equal intervals after a fault at 10 s. ringwright's intervals grow at first.
+/// Returns the time from which rings form at equal intervals after a fault at 10 s. ringwright's
+/// intervals grow at first.
 fn steady_from(draft: &mut CaseBuilder) -> String {
     match draft.implementation {
         Implementation::Ringwright => "16".to_owned(),
@@ -44,8 +46,8 @@ fn steady_from(draft: &mut CaseBuilder) -> String {
 
 fn send_only(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
-    // In each round, the others wait for consensus with a node that can't receive from them. ringwright retries at once the first time, and
-    // then backs off.
+    // In each round, the others wait for consensus with a node that can't receive from them.
+    // ringwright retries at once the first time, and then backs off.
     let (period, together) = match draft.implementation {
         Implementation::Corosync2_3_3 => ("1.4T", "33.2"),
         Implementation::Ringwright => ("2.4T", "33.2+2.2T"),
@@ -71,7 +73,8 @@ fn receive_only(draft: &mut CaseBuilder) -> ScenarioText {
     let alone = if draft.is_safe() { '-' } else { 'Q' };
     let apart = draft.split_after();
     let (separation, given_up, period) = if draft.implementation == Implementation::Ringwright {
-        // The answers of master1's host to pings are lost, and master1 learns that the others exclude it.
+        // The answers of master1's host to pings are lost, and master1 learns that the others
+        // exclude it.
         ("at 10.3: 1:{1}- 2,3:{2,3}Q".to_owned(), "1", "0.66T")
     } else {
         // master1 receives everything, agrees, and waits for a commit token that doesn't come back.
@@ -95,11 +98,13 @@ fn receive_only(draft: &mut CaseBuilder) -> ScenarioText {
     }
 }
 
-/// In each round, master1 sends a commit token that master2 never receives, and resends it every quarter of the token timeout. If
-/// the path is restored after the last of these, the round fails again, and all nodes are together in the next one.
+/// In each round, master1 sends a commit token that master2 never receives, and resends it every
+/// quarter of the token timeout. If the path is restored after the last of these, the round fails
+/// again, and all nodes are together in the next one.
 fn one_path(draft: &mut CaseBuilder) -> ScenarioText {
     let apart = draft.split_after();
-    // A round is the wait for the commit token, plus the pause until master1 sends or gets an answer again.
+    // A round is the wait for the commit token, plus the pause until master1 sends or gets an
+    // answer again.
     let (period, together, left) = if draft.implementation == Implementation::Ringwright {
         // master3 forms a ring with either of the two.
         ("2.4T", "33.2+2.2T", String::new())

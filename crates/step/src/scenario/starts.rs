@@ -1,5 +1,5 @@
-//! Scenarios about starting a cluster: all nodes together, one after the other, before the address exists, or with a different key or
-//! corosync.conf on master1.
+//! Scenarios about starting a cluster: all nodes together, one after the other, before the address
+//! exists, or with a different key or corosync.conf on master1.
 
 use std::time::Duration;
 

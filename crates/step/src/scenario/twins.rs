@@ -1,8 +1,9 @@
 //! Scenarios in which a machine outside the cluster (a *twin*) has the same IP address as master1.
 //!
-//! Once the twin is gone, the nodes are together within two seconds in nearly all cases. In the rest, a node has just begun to wait for
-//! nodes that it couldn't receive from. That wait ends with the consensus timeout, or with the token timeout if it is waiting for a commit
-//! token, and the nodes may then have to agree again.
+//! Once the twin is gone, the nodes are together within two seconds in nearly all cases. In the
+//! rest, a node has just begun to wait for nodes that it couldn't receive from. That wait ends with
+//! the consensus timeout, or with the token timeout if it is waiting for a commit token, and the
+//! nodes may then have to agree again.
 
 use std::time::Duration;
 

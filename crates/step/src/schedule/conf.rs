@@ -1,4 +1,5 @@
-//! Writes the corosync.conf for a generated cluster. Schedules need a real file when the cluster uses knet or reloads its configuration.
+//! Writes the corosync.conf for a generated cluster. Schedules need a real file when the cluster
+//! uses knet or reloads its configuration.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -6,7 +7,8 @@ use std::fmt::Write;
 use crate::implementation::Implementation;
 use crate::setup::Setup;
 
-/// Returns a file for nodes 1 to `nodes`, with these lines in the sections `totem` and `quorum`. Without links, it is for `udpu`.
+/// Returns a file for nodes 1 to `nodes`, with these lines in the sections `totem` and `quorum`.
+/// Without links, it is for `udpu`.
 pub(super) fn text(nodes: u32, links: u64, totem: &str, quorum: &str) -> String {
     let transport = if links == 0 { "udpu" } else { "knet" };
     let mut conf = format!(

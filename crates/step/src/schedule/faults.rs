@@ -18,7 +18,8 @@ use crate::settings::Settings;
 /// A key that the cluster doesn't have.
 const OTHER_KEY: u32 = 9;
 
-/// Returns the properties of a path under all of these faults together, given its properties without faults.
+/// Returns the properties of a path under all of these faults together, given its properties
+/// without faults.
 pub fn link_under<'a>(
     faults: impl IntoIterator<Item = &'a Fault>,
     (from, to): (u32, u32),
@@ -59,11 +60,13 @@ pub fn link_under<'a>(
     link
 }
 
-/// Returns the script that injects these faults, for a cluster whose paths have the properties `link` while they have no fault.
+/// Returns the script that injects these faults, for a cluster whose paths have the properties
+/// `link` while they have no fault.
 ///
 /// # Panics
 ///
-/// Panics if a fault can't be expressed in script commands, like the faults of applications and of replicas' disks.
+/// Panics if a fault can't be expressed in script commands, like the faults of applications and of
+/// replicas' disks.
 #[must_use]
 pub fn script_of(faults: &[Fault], settings: &Settings, link: &Link) -> Script {
     let network = Network {
@@ -102,11 +105,12 @@ impl Network<'_> {
             commands.extend(self.on_host(fault, time));
             let mut paths = fault.paths(self.settings.nodes);
             if fault.kind == FaultKind::DuringChange {
-                // The fault's `when` command may have cut these paths, so they must be restored at its end.
+                // The fault's `when` command may have cut these paths, so they must be restored at
+                // its end.
                 paths.extend((1..=self.settings.nodes).map(|from| (from, fault.other)));
             }
-            // Faults of one path add up. So at each start and end, the path's properties are computed again from all faults that are active
-            // then.
+            // Faults of one path add up. So at each start and end, the path's properties are
+            // computed again from all faults that are active then.
             for at in [time.start, time.end] {
                 let present = spells.iter().filter(|(_, time)| time.contains(&at));
                 let present: Vec<_> = present.map(|(fault, _)| *fault).collect();
@@ -174,7 +178,8 @@ impl Network<'_> {
         commands
     }
 
-    /// Returns the timed commands that apply a fault to its host during one interval in which the fault is active.
+    /// Returns the timed commands that apply a fault to its host during one interval in which the
+    /// fault is active.
     fn on_host(&self, fault: &Fault, time: &Range<Duration>) -> Vec<(Duration, ScriptCommand)> {
         let (node, mut rng) = (NodeId(fault.host), Rng::new(fault.seed));
         let end = match fault.kind {
@@ -208,7 +213,8 @@ impl Network<'_> {
         let (node, other) = (NodeId(fault.host), NodeId(fault.other));
         let start = |node, store| ScriptCommand::Start { node, store };
         let kept = start(node, Store::Kept);
-        // An operator changes something on a machine, and then restarts its daemon, either gracefully or after killing it.
+        // An operator changes something on a machine, and then restarts its daemon, either
+        // gracefully or after killing it.
         let replace = |change| {
             let crash = rng.chance(500).then_some(Crash(node));
             crash.into_iter().chain([change, Restart(node)]).collect()
@@ -264,7 +270,8 @@ impl Network<'_> {
         }
     }
 
-    /// Returns a command that makes `fault.other` fail when `fault.host` next enters a randomly chosen phase of the protocol.
+    /// Returns a command that makes `fault.other` fail when `fault.host` next enters a randomly
+    /// chosen phase of the protocol.
     fn during_change(&self, fault: &Fault, rng: &mut Rng) -> ScriptCommand {
         use PhaseName::{Commit, Gather, Operational, Recovery};
         let (node, other) = (NodeId(fault.host), NodeId(fault.other));
@@ -287,7 +294,8 @@ impl Network<'_> {
     }
 }
 
-/// Returns the commands that simulate a busy processor: they pause a process again and again, each time for up to `longest`.
+/// Returns the commands that simulate a busy processor: they pause a process again and again, each
+/// time for up to `longest`.
 pub(super) fn starve(
     rng: &mut Rng,
     node: NodeId,

@@ -1,7 +1,8 @@
-//! Generates a test run from a seed: a cluster, and a script of messages and faults, after which the cluster must recover.
+//! Generates a test run from a seed: a cluster, and a script of messages and faults, after which
+//! the cluster must recover.
 //!
-//! [`Schedule::draw`] returns a [`Plan`], which [`run`](crate::run) executes and checks. The kinds of fault come from the catalogue in
-//! `ringwright-faults`.
+//! [`Schedule::draw`] returns a [`Plan`], which [`run`](crate::run) executes and checks. The kinds
+//! of fault come from the catalogue in `ringwright-faults`.
 
 mod conf;
 mod faults;
@@ -24,9 +25,10 @@ pub use faults::{link_under, script_of};
 pub enum Schedule {
     /// Many messages and many faults at once, among 2 to 7 nodes on a fast network.
     Random,
-    /// Swarm testing: each seed first picks its own environment (2 to 64 nodes, round trips of up to 300 ms, narrow links, slow disks, busy
-    /// processors) and a few kinds of fault. The cluster runs a floating address. In most seeds the faults spare a majority, which has to
-    /// keep serving.
+    /// Swarm testing: each seed first picks its own environment (2 to 64 nodes, round trips of up
+    /// to 300 ms, narrow links, slow disks, busy processors) and a few kinds of fault. The cluster
+    /// runs a floating address. In most seeds the faults spare a majority, which has to keep
+    /// serving.
     Swarm,
 }
 
@@ -80,7 +82,8 @@ pub struct Plan {
     pub script: Script,
     /// The end of all faults, after which the cluster has to settle.
     pub faults_end: Instant,
-    /// The resources that the cluster runs. If set, the times above count from the moment at which the resources first run.
+    /// The resources that the cluster runs. If set, the times above count from the moment at which
+    /// the resources first run.
     pub service: Option<Service>,
 }
 

@@ -1,7 +1,7 @@
 //! Generates the schedule `random`: many messages and many overlapping faults, on a fast network.
 //!
-//! It stresses the safety properties of the ring and of process groups, and doesn't run resources. Any node may be hit, so nothing is
-//! demanded of the cluster until the faults end.
+//! It stresses the safety properties of the ring and of process groups, and doesn't run resources.
+//! Any node may be hit, so nothing is demanded of the cluster until the faults end.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -48,7 +48,8 @@ const KINDS: [(FaultKind, usize); 19] = [
 /// One in this many seeds uses knet.
 const KNET_ONE_IN: u64 = 4;
 
-/// Of the seeds with short timeouts, one in this many keeps `patient` failure detection; the others use `fast`.
+/// Of the seeds with short timeouts, one in this many keeps `patient` failure detection; the others
+/// use `fast`.
 const PATIENT_ONE_IN: u64 = 3;
 
 /// One in this many seeds has slow disks.
@@ -107,7 +108,8 @@ pub(super) fn draw(seed: u64, nodes: Option<u32>) -> Plan {
     }
 }
 
-/// Returns short timers, so that much happens in little time. With `suspects_early`, nodes are suspected sooner.
+/// Returns short timers, so that much happens in little time. With `suspects_early`, nodes are
+/// suspected sooner.
 fn short_keys(suspects_early: bool) -> TimingKeys {
     let if_early = |value: u32| suspects_early.then_some(value);
     TimingKeys {
@@ -139,7 +141,8 @@ fn on_knet(settings: &Settings, links: u64, keys: &mut TimingKeys) -> Settings {
     Settings::from_setup(conf::setup(&text), settings.seed)
 }
 
-/// Returns the link properties without faults: usually fast, but sometimes slow enough for phases to last.
+/// Returns the link properties without faults: usually fast, but sometimes slow enough for phases
+/// to last.
 fn base_link(rng: &mut Rng, token: Duration) -> Link {
     let longest = match rng.below(4) {
         0 | 1 => return Link::default(),
@@ -170,8 +173,8 @@ struct ScriptBuilder {
     large: bool,
     /// The number of links of knet; 0 without knet.
     links: u64,
-    /// The unit of time for the schedule: the token timeout plus the consensus timeout, which is how long it takes to declare a node
-    /// failed.
+    /// The unit of time for the schedule: the token timeout plus the consensus timeout, which is
+    /// how long it takes to declare a node failed.
     round: Duration,
     /// The commands so far, in any order.
     script: Script,
@@ -259,7 +262,8 @@ impl ScriptBuilder {
         usize::try_from(self.rng.range(PAYLOAD_MIN as u64, max)).expect("the number is small")
     }
 
-    /// Adds overlapping faults over a run of this length, and rejoins the groups after each restart.
+    /// Adds overlapping faults over a run of this length, and rejoins the groups after each
+    /// restart.
     fn add_faults(&mut self, settings: &Settings, length: Duration) {
         let count = self.fault_rate * u64::try_from(length.as_millis()).unwrap_or(0)
             / (8 * u64::try_from(self.round.as_millis()).unwrap_or(1));
@@ -299,7 +303,8 @@ impl ScriptBuilder {
             self.put(at, ScriptCommand::Twin { of, on: false });
             self.put(at, ScriptCommand::Up(of));
         }
-        // The ARP tables are flushed after all duplicate addresses are gone, so that no node learns a wrong owner again.
+        // The ARP tables are flushed after all duplicate addresses are gone, so that no node learns
+        // a wrong owner again.
         self.put(at, ScriptCommand::Forget(self.nodes.clone()));
         for node in self.nodes.clone() {
             self.put(at, ScriptCommand::Resume(node));

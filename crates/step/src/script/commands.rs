@@ -1,5 +1,5 @@
-//! The syntax of every script command. The parser looks up command names here and quotes the usage in its errors, and
-//! `ringwright sim commands` prints the whole table.
+//! The syntax of every script command. The parser looks up command names here and quotes the usage
+//! in its errors, and `ringwright sim commands` prints the whole table.
 
 /// The syntax of a command.
 #[derive(Debug, PartialEq, Eq)]
@@ -37,7 +37,8 @@ const fn command(
     }
 }
 
-/// All commands. NODE is a number, NODES are numbers separated by commas, TIME is a duration such as `10s`, `250ms` or `50us`.
+/// All commands. NODE is a number, NODES are numbers separated by commas, TIME is a duration such
+/// as `10s`, `250ms` or `50us`.
 pub const COMMANDS: [CommandSyntax; 30] = [
     command(
         "start NODE [kept|lost]",

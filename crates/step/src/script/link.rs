@@ -1,5 +1,5 @@
-//! The properties of the network path from one node to another: loss, delay, bandwidth and so on. The script command `link` sets them, and
-//! the simulated network applies them to each packet.
+//! The properties of the network path from one node to another: loss, delay, bandwidth and so on.
+//! The script command `link` sets them, and the simulated network applies them to each packet.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use std::time::Duration;
 pub struct Link {
     /// True if all datagrams are lost silently.
     pub cut: bool,
-    /// True if a packet filter rejects all datagrams, and sends an ICMP error on the receiver's behalf.
+    /// True if a packet filter rejects all datagrams, and sends an ICMP error on the receiver's
+    /// behalf.
     pub refused: bool,
     /// Lost datagrams per thousand.
     pub loss: u32,
@@ -20,23 +21,26 @@ pub struct Link {
     pub delay: Duration,
     /// The maximum random addition to the delay.
     pub jitter: Duration,
-    /// The maximum further delay of datagrams that others may overtake; zero means four times the jitter.
+    /// The maximum further delay of datagrams that others may overtake; zero means four times the
+    /// jitter.
     pub late: Duration,
     /// The maximum UDP payload in bytes; longer datagrams are lost.
     pub len_max: usize,
-    /// Datagrams of at least this many bytes are always delayed by the whole of `late`, as by a firewall that inspects long packets.
+    /// Datagrams of at least this many bytes are always delayed by the whole of `late`, as by a
+    /// firewall that inspects long packets.
     pub late_len: usize,
     /// The bandwidth in kbit/s; 0 is unlimited.
     pub rate: u32,
-    /// The longest time that a datagram is queued for the bandwidth; one that would wait longer is dropped. Default: half a second.
+    /// The longest time that a datagram is queued for the bandwidth; one that would wait longer is
+    /// dropped. Default: half a second.
     pub queue: Duration,
-    /// If set, all rate-limited paths with the same sender, or the same receiver, share one bandwidth and one queue. With `None`, each path
-    /// has its own.
+    /// If set, all rate-limited paths with the same sender, or the same receiver, share one
+    /// bandwidth and one queue. With `None`, each path has its own.
     pub shared: Option<End>,
     /// Pings and their answers per thousand that a packet filter drops.
     pub ping_loss: u32,
-    /// If set, the properties only apply to the receiver's address with this index, which is one knet link, and to other addresses in the
-    /// same network. `None` means all networks.
+    /// If set, the properties only apply to the receiver's address with this index, which is one
+    /// knet link, and to other addresses in the same network. `None` means all networks.
     pub only: Option<u8>,
 }
 

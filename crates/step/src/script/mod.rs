@@ -1,7 +1,8 @@
-//! Scripts: lists of timed commands that start and kill nodes, break the network, and send messages.
+//! Scripts: lists of timed commands that start and kill nodes, break the network, and send
+//! messages.
 //!
-//! Schedules generate scripts, scenarios and users write them as [`text`], and both engines execute them through
-//! [`World::apply`](crate::World::apply).
+//! Schedules generate scripts, scenarios and users write them as [`text`], and both engines execute
+//! them through [`World::apply`](crate::World::apply).
 
 mod commands;
 mod link;
@@ -68,7 +69,8 @@ pub enum ScriptCommand {
         /// The store that remains of its last run.
         store: Store,
     },
-    /// Kills a node's process, which doesn't announce that it leaves. Its memory and its sockets are gone.
+    /// Kills a node's process, which doesn't announce that it leaves. Its memory and its sockets
+    /// are gone.
     Crash(NodeId),
     /// The node crashes the next time it stores something.
     CrashAtStore {
@@ -88,11 +90,13 @@ pub enum ScriptCommand {
     },
     /// A node leaves gracefully.
     Leave(NodeId),
-    /// Restarts a node like a service manager: if it is running, it leaves gracefully, and then it starts with the current file.
+    /// Restarts a node like a service manager: if it is running, it leaves gracefully, and then it
+    /// starts with the current file.
     Restart(NodeId),
     /// Pauses a node's process; its socket buffer fills up.
     Pause(NodeId),
-    /// Stalls a node's whole machine, as a live migration does: it answers no ping, and packets for it are queued.
+    /// Stalls a node's whole machine, as a live migration does: it answers no ping, and packets for
+    /// it are queued.
     Stall(NodeId),
     /// Resumes a node's process, or its machine.
     Resume(NodeId),
@@ -123,7 +127,8 @@ pub enum ScriptCommand {
     Flush(NodeId),
     /// Brings a machine's interface up with its addresses.
     Up(NodeId),
-    /// Adds or removes a machine outside the cluster that has the same IP address as a node. It answers ARP requests, but runs no daemon.
+    /// Adds or removes a machine outside the cluster that has the same IP address as a node. It
+    /// answers ARP requests, but runs no daemon.
     Twin {
         /// The machine with the address.
         of: NodeId,
@@ -136,10 +141,12 @@ pub enum ScriptCommand {
     Disk {
         /// The machine.
         node: NodeId,
-        /// The longest time that it takes to store a ring sequence; see [`Settings::sync_time`](crate::Settings).
+        /// The longest time that it takes to store a ring sequence; see
+        /// [`Settings::sync_time`](crate::Settings).
         sync_time: Duration,
     },
-    /// Installs another daemon on a machine of a [`Setup`](crate::Setup), which takes effect at the next start.
+    /// Installs another daemon on a machine of a [`Setup`](crate::Setup), which takes effect at the
+    /// next start.
     Install {
         /// The machine.
         node: NodeId,
@@ -153,8 +160,8 @@ pub enum ScriptCommand {
         /// Identifies the key: equal numbers are equal keys.
         key: u32,
     },
-    /// Replaces a machine's corosync.conf with one of [`Setup::files`](crate::Setup). A running daemon keeps the old one until
-    /// [`ScriptCommand::Reload`].
+    /// Replaces a machine's corosync.conf with one of [`Setup::files`](crate::Setup). A running
+    /// daemon keeps the old one until [`ScriptCommand::Reload`].
     File {
         /// The machine.
         node: NodeId,

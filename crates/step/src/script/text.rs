@@ -1,4 +1,5 @@
-//! Scripts as text, with one command and its time per line, so that schedules can be stored, shown, shortened and run again.
+//! Scripts as text, with one command and its time per line, so that schedules can be stored, shown,
+//! shortened and run again.
 //!
 //! ```
 //! use ringwright_step::script::text;
@@ -45,7 +46,8 @@ fn usage_hint(syntax: Option<&CommandSyntax>) -> String {
     syntax.map_or_else(String::new, |it| format!("; the command is `{}`", it.usage))
 }
 
-/// A parse error without its position, which [`parse`] adds: what was expected, and the command being parsed.
+/// A parse error without its position, which [`parse`] adds: what was expected, and the command
+/// being parsed.
 struct UnplacedError(Expected, Option<&'static CommandSyntax>);
 
 impl From<Expected> for UnplacedError {
@@ -54,7 +56,8 @@ impl From<Expected> for UnplacedError {
     }
 }
 
-/// Parses a script; `#` starts a comment, `;` separates commands on one line. The result is sorted by time.
+/// Parses a script; `#` starts a comment, `;` separates commands on one line. The result is sorted
+/// by time.
 pub fn parse(text: &str) -> Result<Script, Error> {
     let mut script = Script::new();
     for (number, line) in text.lines().enumerate() {
@@ -114,7 +117,8 @@ fn command(words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
             .then_some(commands)
             .ok_or("the end of the command".into())
     });
-    // If the error is in the nested command of a `when`, that command's syntax is the more helpful one to show.
+    // If the error is in the nested command of a `when`, that command's syntax is the more helpful
+    // one to show.
     commands
         .map_err(|UnplacedError(expected, within)| UnplacedError(expected, within.or(Some(syntax))))
 }
@@ -128,7 +132,8 @@ fn expected_commands() -> Expected {
     &KNOWN
 }
 
-/// Parses the arguments of the command `name`. A command with `<>` yields one command for each direction.
+/// Parses the arguments of the command `name`. A command with `<>` yields one command for each
+/// direction.
 fn arguments(name: &str, words: &mut Words<'_>) -> Result<Vec<ScriptCommand>, UnplacedError> {
     let one = match name {
         "cut" => return Ok(directions(words, |_| Ok(Link::cut()))?),

@@ -1,5 +1,5 @@
-//! Parses and formats the individual words of a script, such as node numbers, times and hexadecimal bytes. The module `text` builds whole
-//! commands from them.
+//! Parses and formats the individual words of a script, such as node numbers, times and hexadecimal
+//! bytes. The module `text` builds whole commands from them.
 
 use std::fmt::{self, Write};
 use std::time::Duration;

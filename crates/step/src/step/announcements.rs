@@ -1,7 +1,8 @@
 //! Models the gratuitous ARP announcements that follow the start of a floating address.
 //!
-//! A machine that hears another's announcement while starting the same address finds it in use. An announcement by a machine that no longer
-//! holds the address is recorded as a conflict, which tests check for.
+//! A machine that hears another's announcement while starting the same address finds it in use. An
+//! announcement by a machine that no longer holds the address is recorded as a conflict, which
+//! tests check for.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ impl Step {
         self.resources.environment.address_conflicts.push(conflict);
     }
 
-    /// Returns true if a machine finds that the address it is starting is in use. It has listened since `begun`.
+    /// Returns true if a machine finds that the address it is starting is in use. It has listened
+    /// since `begun`.
     pub(super) fn is_in_use(&mut self, id: NodeId, begun: Instant, action: &Action) -> bool {
         let now = self.hosts[&id].clock.local(self.now);
         let kernel = &self.resources.executor(id).kernel;
@@ -31,8 +33,8 @@ impl Step {
         }
         let environment = &self.resources.environment;
         if environment.foreign_addresses.contains(&action.resource) {
-            // An address that is inherited from another holder is announced first and checked afterwards, so the announcement has already
-            // disturbed its real owner.
+            // An address that is inherited from another holder is announced first and checked
+            // afterwards, so the announcement has already disturbed its real owner.
             if action.lease.is_some_and(|lease| lease.inherited) {
                 self.record_conflict(&format!(
                     "node {id} announces the address of a machine outside the cluster"

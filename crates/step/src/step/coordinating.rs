@@ -1,5 +1,6 @@
-//! Gives tests direct access to each node's coordinator, which provides replicas, leader election and shards. The test plays the
-//! application: it passes inputs in, and takes the outputs out after each step.
+//! Gives tests direct access to each node's coordinator, which provides replicas, leader election
+//! and shards. The test plays the application: it passes inputs in, and takes the outputs out after
+//! each step.
 
 use std::time::Duration;
 
@@ -14,7 +15,8 @@ impl Step {
         self.input(id, Request::Coordination(Box::new(input)));
     }
 
-    /// Returns the outputs of all nodes' replicas, leaders and shards since the last call, in their order.
+    /// Returns the outputs of all nodes' replicas, leaders and shards since the last call, in their
+    /// order.
     pub fn take_coordinated(&mut self) -> Vec<(NodeId, coordination::Output)> {
         std::mem::take(&mut self.coordinated)
     }

@@ -1,4 +1,5 @@
-//! The lifecycle of a simulated daemon on the `Step` engine: start, search for its address, pause, reload, graceful leave and crash.
+//! The lifecycle of a simulated daemon on the `Step` engine: start, search for its address, pause,
+//! reload, graceful leave and crash.
 //!
 //! The script commands for a node's process end up here.
 
@@ -23,7 +24,8 @@ use crate::world::World;
 const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 impl Step {
-    /// Starts a daemon, unless it is already running. It looks for its address after its startup delay.
+    /// Starts a daemon, unless it is already running. It looks for its address after its startup
+    /// delay.
     pub(super) fn start(&mut self, id: NodeId, store: Store) {
         let now = self.now;
         if !self.host(id).is_off() {
@@ -78,7 +80,8 @@ impl Step {
         InterfacePoll::start(self.now, is_usable, timing.downcheck(), timing.consensus())
     }
 
-    /// Creates the node and its links, and binds its sockets. The daemon exits with status 8 if the configuration is rejected.
+    /// Creates the node and its links, and binds its sockets. The daemon exits with status 8 if the
+    /// configuration is rejected.
     fn launch(&mut self, id: NodeId, boot: Boot) {
         let interface_poll = boot
             .implementation
@@ -215,13 +218,14 @@ impl Step {
         } else if self.host(id).has_responsive_loop() {
             self.input(id, Input::Leave);
         } else if !self.host(id).paused {
-            // The daemon hasn't got a working socket, so it exits without announcing that it leaves.
+            // The daemon hasn't got a working socket, so it exits without announcing that it
+            // leaves.
             self.end(id, RecordKind::Left);
         }
     }
 
-    /// Makes a running daemon reload its file. An invalid file changes nothing. If the node is no longer listed, ringwright
-    /// leaves; corosync continues, but the others ignore it.
+    /// Makes a running daemon reload its file. An invalid file changes nothing. If the node is no
+    /// longer listed, ringwright leaves; corosync continues, but the others ignore it.
     pub(super) fn reload(&mut self, id: NodeId) {
         let interface = self.network.interface(id);
         let machine = self.hosts[&id].machine.as_ref();
@@ -291,7 +295,8 @@ impl Step {
         }
     }
 
-    /// Resumes a process, which finds its deadlines passed and its socket full. The order in which it handles the two is random.
+    /// Resumes a process, which finds its deadlines passed and its socket full. The order in which
+    /// it handles the two is random.
     pub(super) fn resume(&mut self, node: NodeId) {
         let now = self.now;
         let timers_first = self.rng.chance(500);
@@ -310,7 +315,8 @@ impl Step {
         if self.host(node).is_hosted() {
             return self.catch_up(node);
         }
-        // The results of agents that finished during the pause may be handled before or after the timers and datagrams.
+        // The results of agents that finished during the pause may be handled before or after the
+        // timers and datagrams.
         if self.resources.has_deferred() && self.rng.chance(500) {
             self.catch_up(node);
         }
@@ -326,7 +332,8 @@ impl Step {
         self.catch_up(node);
     }
 
-    /// Tells a ringwright daemon that its interface has changed, as the kernel would. corosync isn't told, and has to poll.
+    /// Tells a ringwright daemon that its interface has changed, as the kernel would. corosync
+    /// isn't told, and has to poll.
     pub(super) fn on_interface(&mut self, id: NodeId) {
         self.update_loop(id);
         if self.host(id).paused {
@@ -366,8 +373,9 @@ impl Step {
         }
     }
 
-    /// Handles a timer of the node, and draws how late the next timer will fire. Without that jitter, nodes whose timers started together
-    /// would stay in lockstep for longer than real ones do.
+    /// Handles a timer of the node, and draws how late the next timer will fire. Without that
+    /// jitter, nodes whose timers started together would stay in lockstep for longer than real ones
+    /// do.
     pub(super) fn time_out(&mut self, id: NodeId) {
         let late = self.rng.duration(LATE_MAX);
         let host = self.host(id);

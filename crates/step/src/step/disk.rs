@@ -1,7 +1,7 @@
 //! The simulated disk on which a node stores its ring sequence.
 //!
-//! A node either waits for the write, or preallocates a sequence in the background. The script can make the disk slow, or crash the node
-//! during a write.
+//! A node either waits for the write, or preallocates a sequence in the background. The script can
+//! make the disk slow, or crash the node during a write.
 
 use ringwright_totem::{Input, NodeId, Stable};
 
@@ -9,8 +9,8 @@ use super::Step;
 use crate::history::RecordKind;
 
 impl Step {
-    /// Stores a state synchronously. A background write in progress is updated too, so that it doesn't overwrite the newer state when it
-    /// ends.
+    /// Stores a state synchronously. A background write in progress is updated too, so that it
+    /// doesn't overwrite the newer state when it ends.
     pub(super) fn store(&mut self, id: NodeId, stable: Stable) {
         if let Some((_, writing)) = &mut self.host(id).writing {
             writing.1 = stable;
@@ -18,7 +18,8 @@ impl Step {
         self.write(id, stable);
     }
 
-    /// Begins a background write, which takes up to the host's `sync_time`. A crash in the meantime loses it.
+    /// Begins a background write, which takes up to the host's `sync_time`. A crash in the meantime
+    /// loses it.
     pub(super) fn reserve(&mut self, id: NodeId, stable: Stable) {
         let longest = self.host(id).sync_time;
         let done = self.now + longest / 2 + self.rng.duration(longest / 2);
@@ -33,7 +34,8 @@ impl Step {
         }
     }
 
-    /// Makes a state durable, unless the script has requested a crash just before this write. A requested crash then ends the daemon.
+    /// Makes a state durable, unless the script has requested a crash just before this write. A
+    /// requested crash then ends the daemon.
     fn write(&mut self, id: NodeId, stable: Stable) {
         self.history.digest.number(stable.ring_seq);
         let host = self.host(id);

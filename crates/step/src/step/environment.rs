@@ -1,7 +1,8 @@
-//! The [`Environment`] around the resource managers: how fast agents are, which of their actions fail, and how fence devices and watchdogs
-//! behave.
+//! The [`Environment`] around the resource managers: how fast agents are, which of their actions
+//! fail, and how fence devices and watchdogs behave.
 //!
-//! Tests modify its public fields to inject environment faults, and read others to see what the fence devices and watchdogs did.
+//! Tests modify its public fields to inject environment faults, and read others to see what the
+//! fence devices and watchdogs did.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -30,9 +31,11 @@ pub enum Call {
 pub struct Environment {
     /// The duration of agents' actions, renewals and fence requests.
     pub job_time: RangeInclusive<Duration>,
-    /// Additional time for actions, by their names: `start ClusterIP`, `monitor ClusterIP` for a probe, or `power reboot node3`.
+    /// Additional time for actions, by their names: `start ClusterIP`, `monitor ClusterIP` for a
+    /// probe, or `power reboot node3`.
     pub delays: BTreeMap<String, Duration>,
-    /// For each of these machines, the kind of call that hangs there. The calls complete once the entry is removed.
+    /// For each of these machines, the kind of call that hangs there. The calls complete once the
+    /// entry is removed.
     pub blocked: BTreeMap<u32, Call>,
     /// Machines that can tell that they have no carrier or receive nothing.
     pub disconnected: BTreeSet<u32>,
@@ -42,16 +45,18 @@ pub struct Environment {
     pub attribute_actions: BTreeSet<String>,
     /// Resources whose address belongs to a machine outside the cluster.
     pub foreign_addresses: BTreeSet<String>,
-    /// True if a daemon repeats the ARP announcement of an address a few times after its start, while it believes that it holds the
-    /// address.
+    /// True if a daemon repeats the ARP announcement of an address a few times after its start,
+    /// while it believes that it holds the address.
     pub announces: bool,
-    /// Requests that fence devices fail to carry out: `power reboot node3`. The first word is the device's parameter `id`.
+    /// Requests that fence devices fail to carry out: `power reboot node3`. The first word is the
+    /// device's parameter `id`.
     pub failing_requests: BTreeSet<String>,
     /// The time from a fence device's action to its report, for requests as in `failing_requests`.
     pub late_reports: BTreeMap<String, Duration>,
     /// True if fence devices report success, but switch nothing off.
     pub inert_devices: bool,
-    /// The time after which a machine that was fenced by a reboot starts its node again. If `None`, it stays off.
+    /// The time after which a machine that was fenced by a reboot starts its node again. If `None`,
+    /// it stays off.
     pub reboot: Option<Duration>,
     /// The timeout of the watchdog that each daemon arms at its start, if machines have one.
     pub watchdog: Option<Duration>,
@@ -59,7 +64,8 @@ pub struct Environment {
     pub resets: Vec<u32>,
     /// Requests that fence devices received, as in `failing_requests`.
     pub fenced: Vec<String>,
-    /// Requests to fence a connected node although none of its agents had failed to stop a resource.
+    /// Requests to fence a connected node although none of its agents had failed to stop a
+    /// resource.
     pub unjustified_fencings: Vec<String>,
     /// Announcements of addresses that another machine has.
     pub address_conflicts: Vec<String>,

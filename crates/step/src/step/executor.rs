@@ -1,5 +1,6 @@
-//! The part of a simulated machine that carries out its resource manager's requests: agents, the stored configuration, the kernel and the
-//! watchdog. Tests use the public fields to inject wrong results and to see which actions ran.
+//! The part of a simulated machine that carries out its resource manager's requests: agents, the
+//! stored configuration, the kernel and the watchdog. Tests use the public fields to inject wrong
+//! results and to see which actions ran.
 
 use std::collections::BTreeMap;
 
@@ -18,9 +19,11 @@ pub struct Executor {
     pub(super) written: Option<StoredCib>,
     /// True while the disk is full. A new configuration is only stored once this is false again.
     pub full: bool,
-    /// Wrong results for agents to report: the next action with the operation returns the exit code. Each entry is used once.
+    /// Wrong results for agents to report: the next action with the operation returns the exit
+    /// code. Each entry is used once.
     pub false_results: Vec<(Operation, ExitCode)>,
-    /// The actions begun so far: `start ClusterIP`, or `inherit ClusterIP` for a start that takes over from another holder.
+    /// The actions begun so far: `start ClusterIP`, or `inherit ClusterIP` for a start that takes
+    /// over from another holder.
     pub actions: Vec<String>,
     /// The resources that really run on the machine.
     pub(super) kernel: Kernel,
@@ -56,7 +59,8 @@ impl Executor {
         self.kernel.ticket
     }
 
-    /// Records that the node's process ended. An orderly end disarms the watchdog, unless other nodes rely on it.
+    /// Records that the node's process ended. An orderly end disarms the watchdog, unless other
+    /// nodes rely on it.
     pub(super) fn end(&mut self, is_orderly: bool) {
         if is_orderly && self.watchdog.lease.is_none() {
             self.watchdog.fed = None;
@@ -79,7 +83,8 @@ impl Executor {
 pub(super) struct Watchdog {
     /// The time at which the watchdog was last fed; `None` while it is disarmed.
     pub(super) fed: Option<Instant>,
-    /// The lease that limits how long the watchdog may be fed. It survives the daemon's process, but not a reset.
+    /// The lease that limits how long the watchdog may be fed. It survives the daemon's process,
+    /// but not a reset.
     pub(super) lease: Option<WatchdogLease>,
     /// True once the periodic job that checks this watchdog is scheduled.
     pub(super) is_ticking: bool,

@@ -1,5 +1,6 @@
-//! Simulated fence devices. They carry out a resource manager's request by crashing the target's daemon and clearing its kernel, and may
-//! reboot it later. The [`Environment`](super::Environment) can make them fail, or report late.
+//! Simulated fence devices. They carry out a resource manager's request by crashing the target's
+//! daemon and clearing its kernel, and may reboot it later. The [`Environment`](super::Environment)
+//! can make them fail, or report late.
 
 use ringwright_node::unstable::manager::Input as Answer;
 use ringwright_node::unstable::manager::resource::{
@@ -22,8 +23,8 @@ impl Step {
         node.map(|node| node.id)
     }
 
-    /// Records a fence request as unjustified if its target is healthy: it is connected, and none of its agents has failed to stop a
-    /// resource.
+    /// Records a fence request as unjustified if its target is healthy: it is connected, and none
+    /// of its agents has failed to stop a resource.
     pub(super) fn watch_fencing(&mut self, by: NodeId, request: &Fencing) {
         let target = request.target.as_deref().unwrap_or("");
         let manager = self.node(by).and_then(Stack::manager);
@@ -65,8 +66,8 @@ impl Step {
         self.input(by, Request::Resource(Answer::Done { attempt, outcome }));
     }
 
-    /// Cuts a machine's power, so that it loses its daemon and all resources. With `reboots`, it starts again after the environment's
-    /// reboot time.
+    /// Cuts a machine's power, so that it loses its daemon and all resources. With `reboots`, it
+    /// starts again after the environment's reboot time.
     pub(super) fn switch_off(&mut self, id: NodeId, reboots: bool) {
         self.host(id).restarts = false;
         self.resources.executor(id).watchdog.on_reset();

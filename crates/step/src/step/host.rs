@@ -1,5 +1,5 @@
-//! The state of one machine on the `Step` engine: its daemon, clock, socket buffer and disk. The engine asks each host for its next
-//! deadline through [`StepHost::due`].
+//! The state of one machine on the `Step` engine: its daemon, clock, socket buffer and disk. The
+//! engine asks each host for its next deadline through [`StepHost::due`].
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -21,7 +21,8 @@ const SOCKET_BYTES_MAX: usize = 212_992;
 /// The approximate overhead that Linux adds to each datagram in the buffer, bytes.
 const DATAGRAM_OVERHEAD: usize = 768;
 
-/// The maximum delay with which real event loops notice a timer: both corosync's and ours wait for whole milliseconds.
+/// The maximum delay with which real event loops notice a timer: both corosync's and ours wait for
+/// whole milliseconds.
 pub(super) const LATE_MAX: Duration = Duration::from_millis(1);
 
 /// The state of a machine's daemon.
@@ -34,7 +35,8 @@ pub(super) enum Daemon {
     Loads(Instant),
     /// The daemon is waiting for its address.
     Waits,
-    /// corosync 2.x was started without a usable interface. It is bound to 127.0.0.1, and receives nothing.
+    /// corosync 2.x was started without a usable interface. It is bound to 127.0.0.1, and receives
+    /// nothing.
     SendOnly(Box<Boot>, InterfacePoll),
     /// The daemon is running.
     Runs(Box<Running>),
@@ -104,7 +106,8 @@ pub(super) struct StepHost {
     pub(super) stable: Stable,
     /// The longest time that its disk takes for a write.
     pub(super) sync_time: Duration,
-    /// A write in progress: when it ends, the ring sequence that was asked for, and what the disk then holds.
+    /// A write in progress: when it ends, the ring sequence that was asked for, and what the disk
+    /// then holds.
     pub(super) writing: Option<(Instant, (u64, Stable))>,
     /// The entry that this host currently has in the engine's queue of next actions.
     pub(super) queued_action: Option<(Instant, HostAction)>,
@@ -279,7 +282,8 @@ impl StepHost {
         }
     }
 
-    /// Adds a datagram to the socket buffer. Returns false if it is lost because the buffer is full.
+    /// Adds a datagram to the socket buffer. Returns false if it is lost because the buffer is
+    /// full.
     pub(super) fn buffer(&mut self, datagram: ReceivedDatagram) -> bool {
         let charge = datagram.bytes.len() + DATAGRAM_OVERHEAD;
         let fits = self.socket_bytes + charge <= SOCKET_BYTES_MAX;

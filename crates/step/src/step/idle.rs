@@ -1,7 +1,8 @@
 //! Fast-forwards over time in which the cluster is idle.
 //!
-//! An idle ring still passes its token, which would make long scripts slow. When nothing else can happen, the engine adds the time to the
-//! history's clock without simulating it, and the nodes don't notice.
+//! An idle ring still passes its token, which would make long scripts slow. When nothing else can
+//! happen, the engine adds the time to the history's clock without simulating it, and the nodes
+//! don't notice.
 
 use std::time::Duration;
 
@@ -12,13 +13,15 @@ use ringwright_totem::{Config, Instant};
 use super::Step;
 use super::host::StepHost;
 
-/// Time without events after which idle time is skipped, if all running nodes are in one settled ring.
+/// Time without events after which idle time is skipped, if all running nodes are in one settled
+/// ring.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
-/// Time without events after which idle time is skipped in other clusters, such as those on knet, whose links have their own timers. No
-/// built-in timer is longer than this, but a corosync.conf may set longer ones.
+/// Time without events after which idle time is skipped in other clusters, such as those on knet,
+/// whose links have their own timers. No built-in timer is longer than this, but a corosync.conf
+/// may set longer ones.
 const IDLE_AFTER: Duration = Duration::from_secs(20);
-/// Only multiples of this are skipped. The remainder is simulated, so the next event may find the token at any node, and a caller that
-/// polls every few milliseconds misses nothing.
+/// Only multiples of this are skipped. The remainder is simulated, so the next event may find the
+/// token at any node, and a caller that polls every few milliseconds misses nothing.
 const SKIP_UNIT: Duration = Duration::from_secs(3);
 /// Time until the next attempt if the cluster isn't idle.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -35,7 +38,8 @@ pub(super) struct LastChange {
 }
 
 impl Step {
-    /// Records the timers of a daemon's file. No time is skipped while one of them may still change something.
+    /// Records the timers of a daemon's file. No time is skipped while one of them may still change
+    /// something.
     pub(super) fn note_timers(&mut self, config: &Config, knet: Option<&conf::Knet>) {
         let timing = config.timing();
         // A link goes down, and then comes up again.
@@ -48,7 +52,8 @@ impl Step {
         self.longest_timer = self.longest_timer.max(longest);
     }
 
-    /// Skips most of the time until `limit`, if nothing but the position of an idle token would change by then.
+    /// Skips most of the time until `limit`, if nothing but the position of an idle token would
+    /// change by then.
     pub(super) fn skip_idle(&mut self, limit: Instant) {
         let counts = (
             self.history.records.len(),
@@ -87,11 +92,13 @@ impl Step {
             // A ring that has lost its token at a dead interface looks idle until its timeout.
             && self.hosts.iter().all(|(id, host)| host.is_off() || self.network.is_usable(*id) || is_alone(host))
             && (self.now.since(self.last_change.at) >= IDLE_AFTER.max(self.longest_timer) || self.is_in_settled_ring())
-            // With `last_man_standing`, the members lower the expected votes after a configured time, so the cluster may still change.
+            // With `last_man_standing`, the members lower the expected votes after a configured
+            // time, so the cluster may still change.
             && !self.settings.ids().iter().any(|node| self.settings.quorum_of(*node).last_man_standing != 0)
     }
 
-    /// Returns true if all running nodes are in one ring without knet, and no timer depends on earlier events.
+    /// Returns true if all running nodes are in one ring without knet, and no timer depends on
+    /// earlier events.
     fn is_in_settled_ring(&self) -> bool {
         let running = || self.hosts.values().filter_map(StepHost::running);
         let count = running().count();
@@ -120,7 +127,8 @@ fn is_host_idle(host: &StepHost) -> bool {
                 // A coordinator renews its leases all the time, so it is never idle.
                 && !running.node.stack().has_coordinator()
                 && phase == PhaseName::Operational
-                // The node forgets a stall after some time on its own clock, which doesn't advance during skipped time.
+                // The node forgets a stall after some time on its own clock, which doesn't advance
+                // during skipped time.
                 && !running.node.stack().engine().ring().remembers_stall()
         }
         None => host.is_off(),

@@ -37,7 +37,8 @@ fn settings(config: &Config, knet: &conf::Knet) -> LinkSettings {
 
 /// Creates the links of a ringwright node; `None` if it refuses their settings.
 pub(super) fn own_links(now: Instant, config: &Config, knet: &conf::Knet) -> Option<Links> {
-    // The start time seeds the packet numbers, so that each process of a node begins with different ones.
+    // The start time seeds the packet numbers, so that each process of a node begins with different
+    // ones.
     let mut seed = [0; 32];
     seed[..8].copy_from_slice(&now.as_nanos().to_le_bytes());
     Links::new(settings(config, knet), &seed, now, Duration::ZERO).ok()
@@ -106,7 +107,8 @@ impl Step {
             });
     }
 
-    /// Passes a datagram from a daemon's socket to its knet links, or straight to its ring if it has none.
+    /// Passes a datagram from a daemon's socket to its knet links, or straight to its ring if it
+    /// has none.
     pub(super) fn read(&mut self, id: NodeId, arrived: ReceivedDatagram) {
         let ReceivedDatagram { path, bytes } = arrived;
         let Some((link, from)) = path else {
@@ -116,7 +118,8 @@ impl Step {
         self.link_input(id, Input::Datagram { link, from, bytes });
     }
 
-    /// Discards the messages at a daemon's sockets. Pings and other packets about links are still handled.
+    /// Discards the messages at a daemon's sockets. Pings and other packets about links are still
+    /// handled.
     pub(super) fn drain(&mut self, id: NodeId) {
         while let Some(ReceivedDatagram { path, bytes }) = self.host(id).read_socket() {
             if let Some((link, from)) = path {
@@ -143,7 +146,8 @@ impl Step {
         }
     }
 
-    /// Passes a refusal to the links of a daemon. Returns false if the datagram wasn't sent on a link of knet.
+    /// Passes a refusal to the links of a daemon. Returns false if the datagram wasn't sent on a
+    /// link of knet.
     pub(super) fn refuse_on_link(&mut self, flight: &PacketInFlight) -> bool {
         let sockets = self.network.sockets(flight.to).iter();
         let mut own = sockets.filter(|socket| socket.address == flight.destination);

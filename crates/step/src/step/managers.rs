@@ -1,4 +1,5 @@
-//! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and find out which machines hold a resource.
+//! The methods of [`Step`] with which tests inspect the resource managers, send them requests, and
+//! find out which machines hold a resource.
 
 use ringwright_node::unstable::manager::{self, ChangeError, CibVersion, Manager};
 use ringwright_node::unstable::{Request, Stack};
@@ -31,7 +32,8 @@ impl Step {
         holders.map(|(node, _)| node.0).collect()
     }
 
-    /// Returns true if the running nodes agree on one state, have nothing to do and have stored the configuration.
+    /// Returns true if the running nodes agree on one state, have nothing to do and have stored the
+    /// configuration.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         let awake = self.hosts.values().filter(|host| !host.paused);

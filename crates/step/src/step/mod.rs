@@ -1,9 +1,11 @@
-//! The fast simulation engine, [`Step`]: a discrete-event loop over sans-IO [`Node`]s, without sockets, threads or a runtime.
+//! The fast simulation engine, [`Step`]: a discrete-event loop over sans-IO [`Node`]s, without
+//! sockets, threads or a runtime.
 //!
-//! Each step jumps to the earliest of three things: a packet's arrival, the end of a resource agent's job, or a host's timer. The engine
-//! passes that to the node as an input, and carries out the node's outputs. The submodules model the rest of a machine: the daemon's
-//! lifecycle, knet, the disk, resource agents, fence devices and watchdogs. With [`hosted`], the
-//! same machines run the production event loop.
+//! Each step jumps to the earliest of three things: a packet's arrival, the end of a resource
+//! agent's job, or a host's timer. The engine passes that to the node as an input, and carries out
+//! the node's outputs. The submodules model the rest of a machine: the daemon's lifecycle, knet,
+//! the disk, resource agents, fence devices and watchdogs. With [`hosted`], the same machines run
+//! the production event loop.
 
 mod announcements;
 mod coordinating;
@@ -51,7 +53,8 @@ use idle::LastChange;
 use links::ReceivedDatagram;
 use resources::Resources;
 
-/// The maximum number of steps at one instant; a node that exceeds it is considered stuck in a loop.
+/// The maximum number of steps at one instant; a node that exceeds it is considered stuck in a
+/// loop.
 const STEPS_AT_ONCE_MAX: u32 = 100_000;
 
 /// How many bytes of a refused datagram its ICMP error quotes, at least.
@@ -70,7 +73,8 @@ pub struct Step {
     network: Network,
     /// The packets that are on their way.
     flights: PacketsInFlight,
-    /// The next action of each host, ordered by time. The entries of `touched` hosts may be out of date.
+    /// The next action of each host, ordered by time. The entries of `touched` hosts may be out of
+    /// date.
     next_actions: BTreeSet<(Instant, NodeId, HostAction)>,
     /// Hosts whose next action may have changed.
     touched: Vec<NodeId>,
@@ -88,9 +92,11 @@ pub struct Step {
     steps_at_once: u32,
     /// When something last happened, which decides whether idle time can be skipped.
     last_change: LastChange,
-    /// The longest time after which a timer from any corosync.conf so far can still change something.
+    /// The longest time after which a timer from any corosync.conf so far can still change
+    /// something.
     longest_timer: Duration,
-    /// The outputs of replicas, leaders and shards that the caller hasn't taken yet, each with its node.
+    /// The outputs of replicas, leaders and shards that the caller hasn't taken yet, each with its
+    /// node.
     coordinated: Vec<(NodeId, coordination::Output)>,
     /// The daemons' event loops; `None` if the engine drives the sans-IO nodes itself.
     loops: Option<Loops>,
@@ -529,7 +535,8 @@ impl Step {
         }
     }
 
-    /// Gives a datagram to a node, or buffers it while the node is paused. Returns false if the socket buffer is full.
+    /// Gives a datagram to a node, or buffers it while the node is paused. Returns false if the
+    /// socket buffer is full.
     fn receive(&mut self, node: NodeId, datagram: ReceivedDatagram) -> bool {
         let host = self.host(node);
         if host.paused {
@@ -539,7 +546,8 @@ impl Step {
         true
     }
 
-    /// Passes an input to a node, unless it is off or paused. A rejected input is dropped: simulated clients don't retry.
+    /// Passes an input to a node, unless it is off or paused. A rejected input is dropped:
+    /// simulated clients don't retry.
     fn input(&mut self, id: NodeId, input: impl Into<Request>) {
         let now = self.now;
         let host = self.host(id);
@@ -562,7 +570,8 @@ impl Step {
         }
     }
 
-    /// Makes a client process multicast a message of `len` bytes, and records it if the node accepts it.
+    /// Makes a client process multicast a message of `len` bytes, and records it if the node
+    /// accepts it.
     fn send(&mut self, id: NodeId, pid: u32, group: GroupName, len: usize) {
         let now = self.now;
         let number = u32::try_from(self.history.sent.len()).expect("few messages");

@@ -1,7 +1,8 @@
-//! Carries out the requests of the resource managers on the `Step` engine: agent actions, lease renewals and revocations, fencing, and
-//! writes of the configuration.
+//! Carries out the requests of the resource managers on the `Step` engine: agent actions, lease
+//! renewals and revocations, fencing, and writes of the configuration.
 //!
-//! Each request becomes a job that completes after a simulated delay. Its result is then passed back to the manager as an input.
+//! Each request becomes a job that completes after a simulated delay. Its result is then passed
+//! back to the manager as an input.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -203,8 +204,8 @@ impl Step {
                     job.of.node == id
                         && match &job.work {
                             Work::AwaitNetwork(it) | Work::Revoke(it, ..) => *it == attempt,
-                            // The daemon kills a cancelled agent, so its start can't take effect after the next stop. A monitor changes nothing, and may
-                            // still answer.
+                            // The daemon kills a cancelled agent, so its start can't take effect
+                            // after the next stop. A monitor changes nothing, and may still answer.
                             Work::Act(_, action) => {
                                 action.attempt == attempt && action.interval.is_zero()
                             }
@@ -349,8 +350,9 @@ impl Step {
         self.input(id, Request::Resource(Answer::Stored(mark)));
     }
 
-    /// Asks the kernel of `node` to release its leases, whatever the state of its daemon. The request and its confirmation may be lost. An
-    /// attacker records both, and replays the confirmation whenever the same nonce is used again.
+    /// Asks the kernel of `node` to release its leases, whatever the state of its daemon. The
+    /// request and its confirmation may be lost. An attacker records both, and replays the
+    /// confirmation whenever the same nonce is used again.
     fn revoke(
         &mut self,
         by: NodeId,
@@ -375,7 +377,8 @@ impl Step {
         }
     }
 
-    /// Sends a revocation request with this nonce to a kernel. Returns true if the kernel obeys and confirms it.
+    /// Sends a revocation request with this nonce to a kernel. Returns true if the kernel obeys and
+    /// confirms it.
     fn ask_kernel(&mut self, node: NodeId, ticket: RevocationNonce) -> bool {
         let obeys = self.on_kernel(node, |kernel, now| kernel.on_request(now, ticket));
         if obeys {
@@ -392,7 +395,8 @@ impl Step {
             .count()
     }
 
-    /// Calls `act` on a machine's kernel, with the time of its own clock, and records the resources gained and lost.
+    /// Calls `act` on a machine's kernel, with the time of its own clock, and records the resources
+    /// gained and lost.
     pub(crate) fn on_kernel<T>(
         &mut self,
         id: NodeId,

@@ -1,7 +1,8 @@
-//! Lets daemons take turns on their processors, if datagrams [cost time](crate::host::ProcessorCost).
+//! Lets daemons take turns on their processors, if datagrams [cost
+//! time](crate::host::ProcessorCost).
 //!
-//! Packets and timers then wait until their daemon has finished its earlier work, and has got a core. The daemon that has waited longest
-//! runs first.
+//! Packets and timers then wait until their daemon has finished its earlier work, and has got a
+//! core. The daemon that has waited longest runs first.
 
 use ringwright_totem::{Instant, NodeId};
 
@@ -13,7 +14,8 @@ use crate::host::PacketInFlight;
 const BATCH: usize = 64;
 /// The most timers that a daemon handles in one turn: those of the ring, of knet and of the disk.
 const TIMERS: usize = 3;
-/// The most packets that wait for a busy daemon. Both daemons enlarge their sockets' buffers to some megabytes.
+/// The most packets that wait for a busy daemon. Both daemons enlarge their sockets' buffers to
+/// some megabytes.
 const UNREAD_MAX: usize = 4096;
 
 impl Step {

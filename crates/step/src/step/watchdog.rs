@@ -1,5 +1,5 @@
-//! Simulated hardware watchdogs, which reset a machine when its daemon stops feeding them. A daemon only feeds its watchdog while its lease
-//! lasts, so a node that has lost quorum fences itself.
+//! Simulated hardware watchdogs, which reset a machine when its daemon stops feeding them. A daemon
+//! only feeds its watchdog while its lease lasts, so a node that has lost quorum fences itself.
 
 use std::time::Duration;
 
@@ -8,7 +8,8 @@ use ringwright_totem::NodeId;
 use super::Step;
 use super::resources::Work;
 
-/// The interval at which a daemon checks its lease and feeds the watchdog, and at which the watchdog checks its timeout.
+/// The interval at which a daemon checks its lease and feeds the watchdog, and at which the
+/// watchdog checks its timeout.
 const TICK: Duration = Duration::from_millis(250);
 
 impl Step {

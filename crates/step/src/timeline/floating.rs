@@ -1,9 +1,12 @@
-//! Estimates which machines would hold a floating address during a run, so that timelines can show the consequence of a split.
+//! Estimates which machines would hold a floating address during a run, so that timelines can show
+//! the consequence of a split.
 //!
-//! This is a minimal model of Pacemaker without fencing. Each group that considers itself quorate runs the address on one member: the
-//! member that already has it, otherwise the member with the lowest id. A member of a group without quorum stops the address
-//! (`no-quorum-policy=stop`), and so does a member that leaves gracefully. A paused or send-only node doesn't stop it, and the kernel keeps
-//! it when a daemon is killed or aborts. In measurements, two hosts kept the address permanently after corosync on the owner got SIGKILL.
+//! This is a minimal model of Pacemaker without fencing. Each group that considers itself quorate
+//! runs the address on one member: the member that already has it, otherwise the member with the
+//! lowest id. A member of a group without quorum stops the address (`no-quorum-policy=stop`), and
+//! so does a member that leaves gracefully. A paused or send-only node doesn't stop it, and the
+//! kernel keeps it when a daemon is killed or aborts. In measurements, two hosts kept the address
+//! permanently after corosync on the owner got SIGKILL.
 //!
 //! ringwright's addresses are leases. The kernel lets a lease expire after its holder has lost
 //! quorum or fallen silent. Until then, no other machine takes the address over.
@@ -23,7 +26,8 @@ const LEASE: Micros = 500_000;
 struct Holder {
     /// The time since which the machine hasn't renewed its lease; `None` while it renews it.
     silent: Option<Micros>,
-    /// True if the machine has stopped the address itself. Nodes that are cut off from it can't know that.
+    /// True if the machine has stopped the address itself. Nodes that are cut off from it can't
+    /// know that.
     stopped: bool,
 }
 
@@ -120,7 +124,8 @@ fn lease_end(now: Micros, span: &Span, holder: &mut Holder, pause_max: Micros) -
     Some(*holder.silent.get_or_insert(now) + lease)
 }
 
-/// Gives the address to a member of a quorate group, unless a node outside may still have it on a lease.
+/// Gives the address to a member of a quorate group, unless a node outside may still have it on a
+/// lease.
 fn assign_address(
     group: &Group,
     implementation: Implementation,

@@ -1,4 +1,5 @@
-//! Builds one machine's [`Lane`] by replaying its records. A new span begins whenever its state, members or quorum change.
+//! Builds one machine's [`Lane`] by replaying its records. A new span begins whenever its state,
+//! members or quorum change.
 
 use ringwright_totem::{Event, NodeId, ring};
 
@@ -78,7 +79,8 @@ fn apply(span: &mut Span, kind: &RecordKind, rings: &mut Vec<Ring>, at: Micros) 
         }
         RecordKind::Waits => span.state = State::Waiting,
         RecordKind::SendOnly(_) => span.state = State::SendOnly,
-        // When it receives again, it continues the search for members that began with the loss of the token.
+        // When it receives again, it continues the search for members that began with the loss of
+        // the token.
         RecordKind::Bound(_) if span.state == State::SendOnly => span.state = State::Gather,
         RecordKind::Left => end(span, State::Off),
         RecordKind::Crashed => end(

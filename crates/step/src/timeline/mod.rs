@@ -1,7 +1,8 @@
 //! A summary of a run that can be drawn, serialized and compared with expectations.
 //!
-//! A [`Timeline`] is built from a [`History`]. It has one lane per node, which shows the state, members and quorum that
-//! `corosync-quorumtool` would report there over time. It also lists the faults and the lost datagrams. `ringwright-explain` draws it.
+//! A [`Timeline`] is built from a [`History`]. It has one lane per node, which shows the state,
+//! members and quorum that `corosync-quorumtool` would report there over time. It also lists the
+//! faults and the lost datagrams. `ringwright-explain` draws it.
 
 mod floating;
 mod lane;
@@ -71,11 +72,13 @@ pub struct Span {
     /// The state of the daemon.
     #[serde(flatten)]
     pub state: State,
-    /// The members that the node reports. A paused or send-only node keeps reporting its last members.
+    /// The members that the node reports. A paused or send-only node keeps reporting its last
+    /// members.
     pub members: Vec<u32>,
     /// True if the node reports quorum.
     pub quorate: bool,
-    /// True if `quorate` refers to the current ring. It is false from a new ring until its services have synchronised.
+    /// True if `quorate` refers to the current ring. It is false from a new ring until its services
+    /// have synchronised.
     pub settled: bool,
     /// The last installed ring, such as `1.c`; empty before the first one.
     pub ring: String,
@@ -130,7 +133,8 @@ pub struct Fault {
     pub at: Micros,
     /// The command, as in a script.
     pub command: String,
-    /// True if the command had no effect, for example because it started a daemon that was running, or killed one that wasn't.
+    /// True if the command had no effect, for example because it started a daemon that was running,
+    /// or killed one that wasn't.
     #[serde(skip_serializing_if = "std::ops::Not::not", default)]
     pub no_effect: bool,
 }
@@ -177,8 +181,8 @@ impl Timeline {
         }
     }
 
-    /// Builds the timeline of real nodes from each node's number, name and records in chronological order. Losses and the holders
-    /// of a floating address are unknown.
+    /// Builds the timeline of real nodes from each node's number, name and records in chronological
+    /// order. Losses and the holders of a floating address are unknown.
     #[must_use]
     pub fn of_records(
         nodes: &[(NodeId, String, Vec<Record>)],

@@ -1,7 +1,8 @@
 //! What the nodes report about membership and quorum, in a short notation.
 //!
-//! `1:dead 2:{2,3}- 3:{2,3}Q` means that node 1 is dead, node 2 sees nodes 2 and 3 without quorum, and node 3 sees them with quorum.
-//! Scenarios write their expectations in this notation, and sweeps count outcomes by it.
+//! `1:dead 2:{2,3}- 3:{2,3}Q` means that node 1 is dead, node 2 sees nodes 2 and 3 without quorum,
+//! and node 3 sees them with quorum. Scenarios write their expectations in this notation, and
+//! sweeps count outcomes by it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,7 +21,8 @@ pub enum View {
     Dead,
     /// The daemon is waiting for its address. Written `waits`.
     Waits,
-    /// Members and quorum verdict: `{1,2}Q`, or `{1,2}-` without quorum; `{}-` before the first ring.
+    /// Members and quorum verdict: `{1,2}Q`, or `{1,2}-` without quorum; `{}-` before the first
+    /// ring.
     Members(Vec<u32>, bool),
 }
 
@@ -104,8 +106,9 @@ impl Outcome {
         wanted.all(|(node, view)| self.0.get(node) == Some(view))
     }
 
-    /// Returns the groups of nodes that report the same members, such as `{1}{2,3}`, without dead and waiting nodes and without quorum. A
-    /// node is listed in parentheses, `(1:{1,2,3})`, if one of its members reports a different group.
+    /// Returns the groups of nodes that report the same members, such as `{1}{2,3}`, without dead
+    /// and waiting nodes and without quorum. A node is listed in parentheses, `(1:{1,2,3})`, if one
+    /// of its members reports a different group.
     #[must_use]
     pub fn groups(&self) -> String {
         let shown = |node: &u32| match self.0.get(node) {
@@ -132,7 +135,8 @@ impl Outcome {
         groups.concat()
     }
 
-    /// Describes the outcome in words, with node ids: `1 alone (no quorum), 2 and 3 together (quorate)`.
+    /// Describes the outcome in words, with node ids:
+    /// `1 alone (no quorum), 2 and 3 together (quorate)`.
     #[must_use]
     pub fn words(&self) -> String {
         self.words_with(list)

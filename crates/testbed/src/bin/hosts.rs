@@ -1,7 +1,7 @@
 //! The program `hosts`, which makes the testbed's virtual hosts available on the command line.
 //!
-//! The scripts in `crates/xtask/` use it, and it is handy for trying things by hand. Each call is a separate process, which works because all
-//! state is in the kernel and in files.
+//! The scripts in `crates/xtask/` use it, and it is handy for trying things by hand. Each call is a
+//! separate process, which works because all state is in the kernel and in files.
 
 use std::io::read_to_string;
 use std::os::unix::process::ExitStatusExt;

@@ -1,4 +1,5 @@
-//! Floating addresses on hosts under adverse conditions: none is lost permanently, and other resources are unaffected.
+//! Floating addresses on hosts under adverse conditions: none is lost permanently, and other
+//! resources are unaffected.
 
 use ringwright_testbed::Lab;
 use serde_json::Value;
@@ -36,7 +37,8 @@ fn addresses_move_with_two_interfaces_and_ipv6() {
         );
         assert!(added.status.success(), "{added:?}");
     }
-    // Host 2 only answers for addresses of the interface that receives the request, a common setting with two interfaces.
+    // Host 2 only answers for addresses of the interface that receives the request, a common
+    // setting with two interfaces.
     lab.exec(2, &["sysctl", "-w", "net.ipv4.conf.all.arp_ignore=1"]);
     lab.start_all();
     lab.until_ring(&[1, 2, 3]);
@@ -121,8 +123,8 @@ fn paused_nodes_cause_no_failures() {
     assert_eq!(holders(&lab).len(), 1);
 }
 
-/// After an outage of the whole network, all hosts have had broken interfaces. The address returns once, and doesn't move from one to
-/// another as they recover.
+/// After an outage of the whole network, all hosts have had broken interfaces. The address returns
+/// once, and doesn't move from one to another as they recover.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn an_address_starts_once_after_an_outage() {
@@ -155,7 +157,8 @@ fn an_address_starts_once_after_an_outage() {
     assert_eq!(starts, 2, "{log}");
 }
 
-/// A node in maintenance loses the others, and later its daemon is stopped. Its address stays, and gets a lease again afterwards.
+/// A node in maintenance loses the others, and later its daemon is stopped. Its address stays, and
+/// gets a lease again afterwards.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn an_address_in_maintenance_survives_an_outage() {

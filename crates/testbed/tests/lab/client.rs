@@ -1,5 +1,5 @@
-//! Process groups in a mixed ring: a libcpg client on corosync and ringwright's client receive the same messages in the same
-//! order, while a third node is killed and rejoins.
+//! Process groups in a mixed ring: a libcpg client on corosync and ringwright's client receive the
+//! same messages in the same order, while a third node is killed and rejoins.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::Child;
@@ -12,7 +12,8 @@ use crate::compiled::compile;
 
 /// Number of messages from each sender.
 const COUNT: usize = 10_000;
-/// Maximum lead of our sender over the watcher, which would be removed from the group if it fell too far behind.
+/// Maximum lead of our sender over the watcher, which would be removed from the group if it fell
+/// too far behind.
 const AHEAD: usize = 500;
 const GROUP: &str = "lab";
 
@@ -79,7 +80,8 @@ struct Clients {
 }
 
 impl Clients {
-    /// Starts our clients on host 1 and the C client on host 2. The watcher is a member too, but sends nothing.
+    /// Starts our clients on host 1 and the C client on host 2. The watcher is a member too, but
+    /// sends nothing.
     fn start(lab: &Lab, client: &str) -> Self {
         let mut watch = lab.piped(1, &[RINGWRIGHT, "cpg", "watch", GROUP, "--json"]);
         let ours = lines(&mut watch);
@@ -110,7 +112,8 @@ impl Clients {
         }
     }
 
-    /// Returns the messages received by our client. Calls `disturb` with a number after each sixteenth of them.
+    /// Returns the messages received by our client. Calls `disturb` with a number after each
+    /// sixteenth of them.
     fn collect(&self, disturb: &dyn Fn(usize)) -> Vec<Delivered> {
         let mut seen = Vec::new();
         while seen.len() < 2 * COUNT {
@@ -134,7 +137,8 @@ impl Clients {
     fn end(mut self) -> Vec<Delivered> {
         self.sender.join().unwrap();
         assert!(self.send.wait().unwrap().success());
-        // If the ring has split, the C client has missed messages, and would wait for them for ever.
+        // If the ring has split, the C client has missed messages, and would wait for them for
+        // ever.
         let received = std::iter::from_fn(|| self.at_corosync.recv_timeout(TIME_LIMIT).ok());
         let there: Vec<_> = received.map(Delivered).collect();
         assert_eq!(
@@ -159,7 +163,8 @@ pub(crate) fn messages_in_the_same_order(lab: &Lab) {
     });
 }
 
-/// Checks that clients on hosts 1 and 2 receive the same messages. `disturb` runs after each sixteenth of them.
+/// Checks that clients on hosts 1 and 2 receive the same messages. `disturb` runs after each
+/// sixteenth of them.
 pub(crate) fn disturbed_messages(lab: &Lab, disturb: &dyn Fn(usize)) {
     let client = compile("cpg_client");
     lab.until_ring(&[1, 2, 3]);
@@ -211,8 +216,9 @@ pub(crate) fn bursts_from_all(lab: &Lab) {
 #[ignore = "runs real daemons in network namespaces"]
 fn while_a_corosync_node_is_killed_and_rejoins() {
     let lab = Lab::up("msgc", "RCC");
-    // On a busy machine, an unoptimised daemon may need more than the lab's token timeout for a burst. The ring would then split, and each
-    // client would rightly miss messages of the other client.
+    // On a busy machine, an unoptimised daemon may need more than the lab's token timeout for a
+    // burst. The ring would then split, and each client would rightly miss messages of the other
+    // client.
     let conf = lab.conf(QUORUM_PLAIN).replace("token: 1000", "token: 4000");
     lab.hosts().for_each(|host| lab.configure(host, &conf));
     messages_in_the_same_order(&lab);

@@ -1,4 +1,5 @@
-//! `ringwright collect` and `ringwright explain` without arguments, through a real sshd on each host.
+//! `ringwright collect` and `ringwright explain` without arguments, through a real sshd on each
+//! host.
 //!
 //! These tests also carry out each remedy that `explain` calls certain.
 
@@ -40,7 +41,8 @@ fn start_sshd(lab: &Lab, hosts: &[usize]) {
     }
 }
 
-/// Runs `ringwright` on host 1, in its directory. Returns the standard error followed by the standard output.
+/// Runs `ringwright` on host 1, in its directory. Returns the standard error followed by the
+/// standard output.
 fn ringwright(lab: &Lab, arguments: &str) -> String {
     let line = format!(
         "cd {}; TMPDIR=$PWD {} {arguments} 2>&1",

@@ -8,7 +8,8 @@ use tempfile::TempDir;
 
 pub(crate) const LIBRARIES: [&str; 5] = ["cfg", "cmap", "cpg", "quorum", "votequorum"];
 
-/// A program in a directory of its own, as tests that run side by side may compile the same source. Dropping it removes both.
+/// A program in a directory of its own, as tests that run side by side may compile the same source.
+/// Dropping it removes both.
 pub(crate) struct Compiled {
     pub(crate) path: String,
     _directory: TempDir,

@@ -1,5 +1,5 @@
-//! Combinations of quorum options: single nodes of corosync and ringwright refuse the same ones with the same exit status,
-//! and otherwise show the same votes and flags.
+//! Combinations of quorum options: single nodes of corosync and ringwright refuse the same ones
+//! with the same exit status, and otherwise show the same votes and flags.
 
 use std::process::{Child, Command, Stdio};
 

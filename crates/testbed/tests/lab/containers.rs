@@ -1,4 +1,5 @@
-//! Embedded nodes under the conditions of containers and laptops. The program is `examples/pod.rs`, and runs without privileges.
+//! Embedded nodes under the conditions of containers and laptops. The program is `examples/pod.rs`,
+//! and runs without privileges.
 
 use ringwright_testbed::{HUB, Lab, program};
 
@@ -22,7 +23,8 @@ fn pods(name: &str) -> Lab {
     lab
 }
 
-/// Starts the program behind a command such as [`USER`]. First it gives the volume to the `fsGroup`, as the kubelet does at each mount.
+/// Starts the program behind a command such as [`USER`]. First it gives the volume to the
+/// `fsGroup`, as the kubelet does at each mount.
 fn start(lab: &Lab, host: usize, prefix: &str, arguments: &str) {
     lab.shell(host, "chgrp -R 2000 /run/volume && chmod -R ug+rwX /run/volume && find /run/volume -type d -exec chmod g+s {} +");
     let line = format!("{prefix} /run/pod {host} /run/volume/app {arguments}");
@@ -88,7 +90,8 @@ fn hosts_with_only_ipv6_meet_although_their_names_appear_late() {
         start(&lab, host, USER, "n1,n2,n3");
         until_printed(&lab, &[host], "bound to 0.0.0.0");
     }
-    // Host 2's name also has an IPv4 address that the host lacks, and host 3 never learns its own name.
+    // Host 2's name also has an IPv4 address that the host lacks, and host 3 never learns its own
+    // name.
     for (host, more) in [
         (1, "fd00::3 n3"),
         (2, "fd00::3 n3\n192.168.56.3 n2"),

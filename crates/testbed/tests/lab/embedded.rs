@@ -1,4 +1,5 @@
-//! The examples `failover` of `ringwright` and `std_udp` of `ringwright-node` on real hosts, and a floating address on simulated hosts.
+//! The examples `failover` of `ringwright` and `std_udp` of `ringwright-node` on real hosts, and a
+//! floating address on simulated hosts.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -11,7 +12,8 @@ use ringwright_turmoil::Search;
 use crate::compiled::compile;
 use crate::resources::{FLOATING, holders};
 
-/// Starts an example with the arguments that both examples begin and end with. Its standard input is the pipe `/run/input`.
+/// Starts an example with the arguments that both examples begin and end with. Its standard input
+/// is the pipe `/run/input`.
 fn start(lab: &Lab, host: usize, example: &str, key: &str, middle: &str) {
     std::fs::write(lab.dir(host).join("etc").join(key), [7; 256]).unwrap();
     let peers: Vec<_> = lab
@@ -137,7 +139,8 @@ fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
     start(&lab, 1, "std_udp", "authkey", "");
     until_members(&[1, 2, 3]);
     until_printed(&lab, 1, "members 1 2 3, with quorum");
-    // The client sends 102 messages, the last of them with a mebibyte, and ends once it also has 102 messages of our node.
+    // The client sends 102 messages, the last of them with a mebibyte, and ends once it also has
+    // 102 messages of our node.
     let client = compile("cpg_client");
     let client = lab.piped(2, &["timeout", "60", &client.path, "chat", "2", "102"]);
     lab.until("corosync's messages", || {
@@ -160,7 +163,8 @@ fn a_loop_on_std_joins_an_encrypted_ring_of_corosync() {
     assert!(!lab.log(2).contains("Invalid"), "{}", lab.log(2));
 }
 
-/// No real interface leads to this address, so it would fail to start if the simulation asked the kernel.
+/// No real interface leads to this address, so it would fail to start if the simulation asked the
+/// kernel.
 #[test]
 fn a_simulation_places_an_address_without_the_kernel() {
     Search::new(0..1).run(|trial| {

@@ -1,4 +1,5 @@
-//! Mixed rings under faults: after each, all nodes that reach each other agree on ring, members and quorum.
+//! Mixed rings under faults: after each, all nodes that reach each other agree on ring, members and
+//! quorum.
 
 use ringwright_testbed::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT};
 
@@ -31,7 +32,8 @@ fn test_faults(name: &str, kinds: &str, boot_order: &[usize]) {
     lab.assert_healthy();
 }
 
-/// Checks that all tools list the same addresses and states. Join counts depend on when a node started.
+/// Checks that all tools list the same addresses and states. Join counts depend on when a node
+/// started.
 fn same_members_in_cmap(lab: &Lab) {
     let listed = |host| {
         let output = match lab.kind(host) {
@@ -67,7 +69,8 @@ fn killed_and_restarted(lab: &Lab, host: usize) {
     until_all_joined(lab);
 }
 
-/// Checks that in a fast ring, the ringwright node before the killed one noticed the refused token, instead of waiting for the timeout.
+/// Checks that in a fast ring, the ringwright node before the killed one noticed the refused token,
+/// instead of waiting for the timeout.
 pub(crate) fn assert_refusal_noticed(lab: &Lab, killed: usize) {
     let before = if killed == 1 {
         lab.hosts().count()

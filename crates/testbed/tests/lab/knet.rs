@@ -1,4 +1,5 @@
-//! `transport: knet` with encryption and two links: corosync and ringwright in one ring, with failing links and nodes.
+//! `transport: knet` with encryption and two links: corosync and ringwright in one ring, with
+//! failing links and nodes.
 
 use std::collections::BTreeMap;
 
@@ -179,7 +180,8 @@ fn statistics_have_all_keys_of_corosync() {
     assert_eq!(statistics(&lab, 1)[errors], ours[errors]);
 }
 
-/// The second link uses IPv6. Nodes start in descending order, the paths shrink and lose packets, and one node gets a wrong key.
+/// The second link uses IPv6. Nodes start in descending order, the paths shrink and lose packets,
+/// and one node gets a wrong key.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn a_ring_survives_bad_paths_and_a_wrong_key() {
@@ -240,7 +242,8 @@ fn lower_mtu(lab: &Lab) {
     }
 }
 
-/// No random packet loss, as corosync's links would go down and it would leave the ring. `RINGWRIGHT_ROUNDS` repeats the test.
+/// No random packet loss, as corosync's links would go down and it would leave the ring.
+/// `RINGWRIGHT_ROUNDS` repeats the test.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn links_and_nodes_fail_under_load() {

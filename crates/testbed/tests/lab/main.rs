@@ -1,4 +1,5 @@
-//! Real rings: unmodified corosync and `ringwright node` side by side on hosts in network namespaces.
+//! Real rings: unmodified corosync and `ringwright node` side by side on hosts in network
+//! namespaces.
 //!
 //! `cargo xtask lab` runs these tests, as root, with the packages of `.ci/install`.
 

@@ -1,4 +1,5 @@
-//! A floating address beside the other programs of its host: firewalls, redirected ports, routes and a routing daemon.
+//! A floating address beside the other programs of its host: firewalls, redirected ports, routes
+//! and a routing daemon.
 
 use ringwright_testbed::Lab;
 
@@ -53,7 +54,8 @@ fn until_guarded(lab: &Lab) {
     lab.until("a guard", || succeeds(lab, 1, is_long).then_some(()));
 }
 
-/// Waits until host 1 has renewed its lease this often. Each renewal of an IPv4 address is two packets.
+/// Waits until host 1 has renewed its lease this often. Each renewal of an IPv4 address is two
+/// packets.
 fn until_renewed(lab: &Lab, count: u64) {
     let packets = || -> u64 {
         let counted = lab.shell(1, "awk '/lo:/ {print $3}' /proc/net/dev");
@@ -116,7 +118,8 @@ fn an_address_leaves_routes_and_rules_as_they_were() {
             &format!("address add fd00::{host}/64 dev eth0 nodad {lifetime}"),
         );
     }
-    // Lifetimes are compared by their number of digits. The kernel gives a set its default size once a rule adds to the set.
+    // Lifetimes are compared by their number of digits. The kernel gives a set its default size
+    // once a rule adds to the set.
     let show = "(ip -6 route; ip -o address show scope global; nft list ruleset) | sed -E 's/[0-9]{5}sec/long/g; /size 65535/d'";
     let before = lab.shell(1, show);
     for ip in ["fd00::99", "fd01::99"] {

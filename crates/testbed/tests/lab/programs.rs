@@ -36,7 +36,8 @@ fn printed_on(lab: &Lab, host: usize, command: &[&str]) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Returns the output and status of a command on host 1, without dates and ring ids, which differ between clusters.
+/// Returns the output and status of a command on host 1, without dates and ring ids, which differ
+/// between clusters.
 fn printed(lab: &Lab, command: &[&str]) -> String {
     let output = lab.exec(1, &[&["timeout", "20"], command].concat());
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
@@ -46,7 +47,8 @@ fn printed(lab: &Lab, command: &[&str]) -> String {
     format!("{}\n{errors}{}", lines.join("\n"), output.status)
 }
 
-/// Returns what `corosync-cpgtool` prints in each of its formats, with three processes in two groups.
+/// Returns what `corosync-cpgtool` prints in each of its formats, with three processes in two
+/// groups.
 fn group_lists(lab: &Lab, member: &str) -> Vec<String> {
     let mut pids = Vec::new();
     for (host, name, group) in [(1, "a", "one"), (2, "b", "one"), (3, "c", "t\two")] {
@@ -75,7 +77,8 @@ fn group_lists(lab: &Lab, member: &str) -> Vec<String> {
     lists.into()
 }
 
-/// Kills clients on host 1 at every system call, and waits until the daemon has released what they had.
+/// Kills clients on host 1 at every system call, and waits until the daemon has released what they
+/// had.
 fn kill_clients(lab: &Lab, program: &str) {
     let output = lab.exec(1, &["timeout", "120", program]);
     assert!(output.status.success(), "{output:?}");
@@ -89,7 +92,8 @@ fn kill_clients(lab: &Lab, program: &str) {
     });
 }
 
-/// Kills ringwright on host 1, and starts it with libqb's other transport. It must remove the files that it left.
+/// Kills ringwright on host 1, and starts it with libqb's other transport. It must remove the files
+/// that it left.
 fn restart_with_sockets(lab: &Lab) {
     let files = std::fs::read_dir(lab.dir(1).join("shm")).unwrap();
     let old: Vec<_> = files.map(|file| file.unwrap().path()).collect();
@@ -185,7 +189,8 @@ fn assert_same_answers_during_synchronisation(command: &[&str]) {
         lab.start(2);
         until_printed("done")
     });
-    // ringwright changes no votes while the members exchange them, so it gives these two answers later.
+    // ringwright changes no votes while the members exchange them, so it gives these two answers
+    // later.
     let theirs = theirs.replace("at once votequorum_set", "afterwards votequorum_set");
     assert!(ours == theirs, "ours:\n{ours}\ncorosync:\n{theirs}");
 }
@@ -212,7 +217,8 @@ fn a_join_only_interrupts_a_message_that_is_too_long_to_keep() {
     assert!(output.status.success(), "{output:?}\n{}", lab.log(1));
 }
 
-/// A node that is left alone delivers its whole backlog at once, right after the change of its ring.
+/// A node that is left alone delivers its whole backlog at once, right after the change of its
+/// ring.
 #[test]
 #[ignore = "needs root and network namespaces"]
 fn a_program_gets_all_of_a_backlog_after_a_cut() {
@@ -359,7 +365,8 @@ fn until_placed(lab: &Lab, asked: usize, host: usize, online: &str) {
     });
 }
 
-/// Checks that another host has the address: it refuses a connection, where silence would be a timeout.
+/// Checks that another host has the address: it refuses a connection, where silence would be a
+/// timeout.
 fn assert_answers(lab: &Lab, host: usize) {
     let connect = [
         "timeout",
@@ -381,7 +388,8 @@ fn stop_pacemaker(lab: &Lab, host: usize) {
     });
 }
 
-/// Stops Pacemaker on a host, replaces the cluster daemon, and starts Pacemaker again. The address answers after each step.
+/// Stops Pacemaker on a host, replaces the cluster daemon, and starts Pacemaker again. The address
+/// answers after each step.
 fn replace_daemon(lab: &Lab, host: usize, daemon: &[&str]) {
     stop_pacemaker(lab, host);
     assert_answers(lab, host);
@@ -434,7 +442,8 @@ fn pacemaker_runs_an_address_and_survives_the_daemon() {
         status.contains("Resources: managed by Pacemaker"),
         "{status}"
     );
-    // The other nodes fence host 1 and take over the address. With a new daemon, its Pacemaker rejoins.
+    // The other nodes fence host 1 and take over the address. With a new daemon, its Pacemaker
+    // rejoins.
     assert_eq!(lab.kind(1), Kind::Ringwright);
     lab.stop(1, "KILL");
     until_placed(&lab, 2, 2, "OFFLINE: [ n1 ]");

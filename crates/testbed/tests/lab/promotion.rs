@@ -14,7 +14,8 @@ fn call(lab: &Lab, host: usize, command: &str) -> Output {
     lab.exec(host, &["sh", "-c", &format!("export {path}; {command}")])
 }
 
-/// `commands.txt` was recorded with Pacemaker 2.1.5 on the nodes n1 and n2, with the resource `web` on n1.
+/// `commands.txt` was recorded with Pacemaker 2.1.5 on the nodes n1 and n2, with the resource `web`
+/// on n1.
 #[test]
 #[ignore = "runs real daemons in network namespaces"]
 fn agent_commands_match_pacemaker() {

@@ -1,9 +1,10 @@
-//! Quorum of three nodes step by step, with and without corosync's `two_node`: corosync and ringwright in one cluster
-//! show the same values.
+//! Quorum of three nodes step by step, with and without corosync's `two_node`: corosync and
+//! ringwright in one cluster show the same values.
 
 use ringwright_testbed::Lab;
 
-/// The members of a ring, and their quorum status: quorate, expected votes, total votes, votes needed.
+/// The members of a ring, and their quorum status: quorate, expected votes, total votes, votes
+/// needed.
 type Shown = (&'static [usize], bool, u32, u32, u32);
 
 /// Actions such as `"stop 1 2"` or `"cut 3"`, separated by commas, and the resulting status.

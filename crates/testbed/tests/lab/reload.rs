@@ -1,4 +1,5 @@
-//! `corosync-cfgtool -R` and `ringwright reload` add and remove nodes without restarting the others.
+//! `corosync-cfgtool -R` and `ringwright reload` add and remove nodes without restarting the
+//! others.
 
 use ringwright_testbed::{Kind, Lab, QUORUM_PLAIN, RINGWRIGHT};
 
@@ -15,7 +16,8 @@ fn reload(lab: &Lab, listed: std::ops::RangeInclusive<usize>, by: usize) {
     assert!(output.status.success(), "{output:?}");
 }
 
-/// Changes the token timeout in the files of hosts 1 to 3 and reloads them. Programs written for corosync read the new value.
+/// Changes the token timeout in the files of hosts 1 to 3 and reloads them. Programs written for
+/// corosync read the new value.
 fn change_token(lab: &Lab, by: usize) {
     for host in lab.hosts() {
         let conf = Lab::conf_of(1..=3, QUORUM_PLAIN);

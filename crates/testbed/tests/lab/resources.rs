@@ -1,4 +1,5 @@
-//! Resources on real hosts: mixed rings, and faults of a host, its disk, its network and its agents.
+//! Resources on real hosts: mixed rings, and faults of a host, its disk, its network and its
+//! agents.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
@@ -98,7 +99,8 @@ pub(crate) fn failures(status: &Value) -> Vec<(u64, u64, String)> {
     all.filter_map(one).collect()
 }
 
-/// Returns the hosts that have the floating address and answer for it, as their lease is neither expired nor revoked.
+/// Returns the hosts that have the floating address and answer for it, as their lease is neither
+/// expired nor revoked.
 pub(crate) fn holders(lab: &Lab) -> Vec<usize> {
     let says = |host, command: &[_], what| {
         let shown = lab.exec(host, command);
@@ -183,7 +185,8 @@ fn a_full_disk_delays_changes_only() {
         log.contains("cib") && log.contains("No space left on device"),
         "{log}"
     );
-    // A new ring needs no space either, and the address moves although the only other node has a full disk.
+    // A new ring needs no space either, and the address moves although the only other node has a
+    // full disk.
     until(&lab, 3, "placed", |status| {
         place(status, "ClusterIP") == ["n1"]
     });

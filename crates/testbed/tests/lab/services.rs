@@ -1,4 +1,5 @@
-//! Debian's agents with real services: a proxy on a shared disk, behind an address that follows the gateway's reachability.
+//! Debian's agents with real services: a proxy on a shared disk, behind an address that follows the
+//! gateway's reachability.
 
 use ringwright_testbed::{Lab, QUORUM_PLAIN, RINGWRIGHT, address};
 
@@ -101,7 +102,8 @@ mod matrix {
         until_served_by(&lab, 2);
         lab.unblock(4, 1);
         until_served_by(&lab, 1);
-        // Without `IPsrcaddr`, the address is restarted on a lease. The host must keep its routes meanwhile.
+        // Without `IPsrcaddr`, the address is restarted on a lease. The host must keep its routes
+        // meanwhile.
         lab.shell(1, &format!("{RINGWRIGHT} resource delete source"));
         lab.until("the default route has no source", || {
             let route = lab.shell(1, "ip route show default");

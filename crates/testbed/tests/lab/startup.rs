@@ -1,4 +1,5 @@
-//! A node whose address is missing at the start or later: it keeps running, and joins soon after the address is back.
+//! A node whose address is missing at the start or later: it keeps running, and joins soon after
+//! the address is back.
 
 use std::process::Output;
 

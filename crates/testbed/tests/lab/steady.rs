@@ -1,4 +1,5 @@
-//! Rings of real daemons stay as they are under load. `RINGWRIGHT_MINUTES` says for how long; default 10.
+//! Rings of real daemons stay as they are under load. `RINGWRIGHT_MINUTES` says for how long;
+//! default 10.
 
 use std::time::Duration;
 
@@ -8,7 +9,8 @@ use crate::campaign::{setting, wait};
 
 const SIZES: [&str; 4] = ["64", "1600", "8000", "40000"];
 
-/// Returns three hosts with fast failure detection, the most sensitive choice, whose daemons run in real time like those of users.
+/// Returns three hosts with fast failure detection, the most sensitive choice, whose daemons run in
+/// real time like those of users.
 fn hosts(name: &str, kinds: &str, transport: &str) -> Lab {
     let lab = Lab::up(name, kinds);
     let conf = lab

@@ -1,4 +1,5 @@
-//! ringwright's own detector: passes each observation to the [rules](super::rules) that it concerns, and derives the failed list.
+//! ringwright's own detector: passes each observation to the [rules](super::rules) that it
+//! concerns, and derives the failed list.
 
 use core::time::Duration;
 
@@ -12,8 +13,9 @@ use crate::wire::{Extension, HoldCancel, Join, Observations};
 use crate::{Instant, NodeId};
 
 impl Peers {
-    /// Recomputes the failed list from all that is known now, and asks to be woken at the next deadline. A node is in the list only as long
-    /// as a rule wants it there, so it is readmitted as soon as the reason has gone.
+    /// Recomputes the failed list from all that is known now, and asks to be woken at the next
+    /// deadline. A node is in the list only as long as a rule wants it there, so it is readmitted
+    /// as soon as the reason has gone.
     fn review(&mut self, view: &mut View<'_>, reason: GatherReason) {
         let mut next = None;
         if self.stage == Stage::Gather {
@@ -40,7 +42,8 @@ impl Peers {
                 let was_excluded = candidate.is_excluded;
                 candidate.is_excluded = candidate.is_overdue || losers.contains(&node);
                 if candidate.is_excluded && !view.lists.is_failed(node) {
-                    // A suspect is excluded before the consensus timeout, so the log shouldn't give that timeout as the reason.
+                    // A suspect is excluded before the consensus timeout, so the log shouldn't give
+                    // that timeout as the reason.
                     let reason = match (reason, candidate.suspicion) {
                         (GatherReason::ConsensusTimeout, Some(_)) => GatherReason::Unanswered(node),
                         _ => reason,
@@ -66,10 +69,12 @@ impl Peers {
         if before != Stage::Gather {
             (self.gather_began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
             self.candidates.values_mut().for_each(|it| it.since = None);
-            // Only the first member notices that the token is lost, and its JOIN reaches the others a little before their own timeouts.
+            // Only the first member notices that the token is lost, and its JOIN reaches the others
+            // a little before their own timeouts.
             let is_token_lost = view.now + view.deadlines().token_timeout() / 2 >= self.token_due;
-            // A token that is lost while a ring forms doubles the next timeouts. On an installed ring, the time of the last visit is kept
-            // instead, so that the length of a stall can be measured if the silent node returns.
+            // A token that is lost while a ring forms doubles the next timeouts. On an installed
+            // ring, the time of the last visit is kept instead, so that the length of a stall can
+            // be measured if the silent node returns.
             match before {
                 Stage::Forming => view.latency.failed_attempts += u32::from(is_token_lost),
                 _ => self.token_lost_since = view.last_visit.filter(|_| is_token_lost),
@@ -137,7 +142,8 @@ impl Peers {
         self.review(view, GatherReason::ConsensusTimeout);
     }
 
-    /// Handles the two meanings of a hold cancel that matter here: the sender is isolated, or it is at least alive.
+    /// Handles the two meanings of a hold cancel that matter here: the sender is isolated, or it is
+    /// at least alive.
     fn on_hold_cancel(&mut self, view: &mut View<'_>, cancel: &HoldCancel) {
         let from = cancel.header.node;
         if cancel.extension == Extension::Isolated && view.nodes.contains(&from) {
@@ -176,7 +182,8 @@ impl Rules for Peers {
             Observation::Message => pings::on_message(self, view.now),
             Observation::HoldCancel(cancel) => self.on_hold_cancel(view, cancel),
             Observation::Join(join) if join.system_from == view.me => {}
-            // A JOIN that doesn't end the installed ring is outdated, or comes from a node that has excluded this node.
+            // A JOIN that doesn't end the installed ring is outdated, or comes from a node that has
+            // excluded this node.
             Observation::Join(join)
                 if self.stage == Stage::Operational && !self.is_interrupted_by(view, join) => {}
             Observation::Join(join) => self.on_join(view, join),
@@ -187,7 +194,8 @@ impl Rules for Peers {
                 self.stage = Stage::Forming;
             }
             Observation::Install => self.on_install(view),
-            // A patient ring doesn't act on early suspicions, so those that are pending are dropped.
+            // A patient ring doesn't act on early suspicions, so those that are pending are
+            // dropped.
             Observation::BecamePatient => {
                 self.next_pings = None;
                 self.candidates
@@ -217,8 +225,9 @@ impl Rules for Peers {
     fn is_interrupted_by(&self, view: &View<'_>, join: &Join) -> bool {
         let from = join.system_from;
         if self.stage == Stage::Forming {
-            // A candidate with other lists will drop the commit token, and a candidate that doesn't hear its predecessor won't get the
-            // token. corosync waits for the token timeout in both cases.
+            // A candidate with other lists will drop the commit token, and a candidate that doesn't
+            // hear its predecessor won't get the token. corosync waits for the token timeout in
+            // both cases.
             let is_blocking = !view.lists.equal(&join.proc_list, &join.failed_list)
                 || hearing::misses_predecessor(self, view, from);
             return from != view.me && view.lists.is_candidate(from) && is_blocking;
@@ -246,8 +255,9 @@ impl Rules for Peers {
         !isolation::is_isolated(self, view)
     }
 
-    /// corosync only counts token visits. That takes less than a second on a busy ring, when the message may just be late, and half an hour
-    /// on an idle ring. This detector always waits `token` + `consensus`. After that, an idle fast ring gives up without counting visits,
+    /// corosync only counts token visits. That takes less than a second on a busy ring, when the
+    /// message may just be late, and half an hour on an idle ring. This detector always waits
+    /// `token` + `consensus`. After that, an idle fast ring gives up without counting visits,
     /// unless fragments of a long message are still arriving.
     fn has_failed_to_receive(
         &self,

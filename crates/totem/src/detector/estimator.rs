@@ -1,14 +1,17 @@
-//! The estimator of delays from which all adaptive timeouts are computed. The detector keeps one for each host's ping times, and one each
-//! for token rotations, harmless silences and the lateness of this process.
+//! The estimator of delays from which all adaptive timeouts are computed. The detector keeps one
+//! for each host's ping times, and one each for token rotations, harmless silences and the lateness
+//! of this process.
 
 use core::time::Duration;
 
 use crate::Instant;
 use crate::tuning::{LONG_WINDOW_MAX, WINDOW_MAX, WINDOW_PER_DELAY};
 
-/// The longest recent delay of one kind: the maximum of the samples in the present window of time and in the window before it.
+/// The longest recent delay of one kind: the maximum of the samples in the present window of time
+/// and in the window before it.
 ///
-/// A mean or a variance would hide what matters here, which is the rare long delay. `MEMORY` multiplies the length of the windows.
+/// A mean or a variance would hide what matters here, which is the rare long delay. `MEMORY`
+/// multiplies the length of the windows.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Estimator<const MEMORY: u32 = 1> {

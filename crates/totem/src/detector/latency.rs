@@ -1,7 +1,8 @@
-//! Estimates the recent latency of the ring and of this process, and derives the failure detector's timeouts from it.
+//! Estimates the recent latency of the ring and of this process, and derives the failure detector's
+//! timeouts from it.
 //!
-//! The ring feeds in each token rotation and each late timer. The resource manager uses the same estimate to lengthen its leases on a slow
-//! network.
+//! The ring feeds in each token rotation and each late timer. The resource manager uses the same
+//! estimate to lengthen its leases on a slow network.
 
 use core::time::Duration;
 
@@ -10,10 +11,12 @@ use crate::Instant;
 use crate::timing::Timing;
 use crate::tuning::{AGREED_FACTOR, DOUBLINGS_MAX, LONG_MEMORY, MARGIN, PAUSE_MIN, WINDOW_MAX};
 
-/// A JOIN is repeated at least this many times within `consensus`, so that packet loss alone excludes no node.
+/// A JOIN is repeated at least this many times within `consensus`, so that packet loss alone
+/// excludes no node.
 const JOIN_REPEATS: u32 = 16;
 
-/// The latency measurements that concern the whole ring, not a single peer. They outlast changes of the ring.
+/// The latency measurements that concern the whole ring, not a single peer. They outlast changes of
+/// the ring.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct LatencyEstimate {
@@ -37,19 +40,22 @@ impl LatencyEstimate {
         self.silence.record_sample(now, silence);
     }
 
-    /// Records the time between two visits of the token. The representative may have held the token for `rest` of that time.
+    /// Records the time between two visits of the token. The representative may have held the token
+    /// for `rest` of that time.
     pub(crate) fn note_rotation(&mut self, now: Instant, length: Duration, rest: Duration) {
         self.silence.record_sample(now, length);
         self.last_rotations = [self.last_rotations[1], length.saturating_sub(rest)];
         self.rotation.record_sample(now, self.usual_rotation());
     }
 
-    /// Returns the shorter of the last two rotations. A single slow rotation is a pause or a loss, but two in a row show the ring's speed.
+    /// Returns the shorter of the last two rotations. A single slow rotation is a pause or a loss,
+    /// but two in a row show the ring's speed.
     pub(crate) fn usual_rotation(&self) -> Duration {
         self.last_rotations[0].min(self.last_rotations[1])
     }
 
-    /// Returns the longer of the last two rotations. All members have seen them, so all expect the next token at the same time.
+    /// Returns the longer of the last two rotations. All members have seen them, so all expect the
+    /// next token at the same time.
     pub(super) fn expected_rotation(&self) -> Duration {
         self.last_rotations[0].max(self.last_rotations[1])
     }
@@ -59,12 +65,13 @@ impl LatencyEstimate {
         let mut is_usual = true;
         if lateness >= PAUSE_MIN {
             let before = self.last_pause.replace((now, lateness));
-            // A long delay only counts as usual if a similar, separate pause happened shortly before.
+            // A long delay only counts as usual if a similar, separate pause happened shortly
+            // before.
             is_usual = before.is_some_and(|(end, length)| {
                 end + lateness < now && now < end + WINDOW_MAX && length >= lateness / 2
             });
-            // The other members have seen this pause as a silence of the token. A pause beyond `token` ends the ring in any mode, so it
-            // teaches nothing.
+            // The other members have seen this pause as a silence of the token. A pause beyond
+            // `token` ends the ring in any mode, so it teaches nothing.
             if lateness <= timing.token {
                 self.silence
                     .record_sample(now, lateness + timing.hold_time());
@@ -75,9 +82,11 @@ impl LatencyEstimate {
         }
     }
 
-    /// Returns how long an answer from any member may take. No round trip is longer than a rotation.
+    /// Returns how long an answer from any member may take. No round trip is longer than a
+    /// rotation.
     pub(crate) fn delay(&self, now: Instant) -> Duration {
-        // The estimator forgets with time, but the last rotations still count: a long time without a ring doesn't make the network faster.
+        // The estimator forgets with time, but the last rotations still count: a long time without
+        // a ring doesn't make the network faster.
         self.rotation.get(now).max(self.usual_rotation()) + self.lateness(now)
     }
 
@@ -103,7 +112,8 @@ impl LatencyEstimate {
     }
 }
 
-/// Computes the timeouts of the membership protocol from the configured timers and the measured latency.
+/// Computes the timeouts of the membership protocol from the configured timers and the measured
+/// latency.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadlines<'a> {
     /// The measured latency.
@@ -117,13 +127,14 @@ pub(crate) struct Deadlines<'a> {
 }
 
 impl Deadlines<'_> {
-    /// Returns true if the ring is so large that nodes have to send fewer JOINs: by default, above 16 candidates.
+    /// Returns true if the ring is so large that nodes have to send fewer JOINs: by default, above
+    /// 16 candidates.
     pub(crate) fn is_large(self) -> bool {
         self.size > 1
     }
 
-    /// Returns twice the usual lateness of this process in a large ring, and otherwise zero. In a large ring, the protocol's own datagrams
-    /// may be what overloads the processor.
+    /// Returns twice the usual lateness of this process in a large ring, and otherwise zero. In a
+    /// large ring, the protocol's own datagrams may be what overloads the processor.
     pub(crate) fn overload(self) -> Duration {
         self.latency.lateness(self.now) * 2 * u32::from(self.is_large())
     }
@@ -152,13 +163,15 @@ impl Deadlines<'_> {
             .min(self.timing.consensus / 2)
     }
 
-    /// Returns the answer timeout of a node that has measured no delay. No node with the same timers has a shorter answer timeout.
+    /// Returns the answer timeout of a node that has measured no delay. No node with the same
+    /// timers has a shorter answer timeout.
     pub(super) fn shortest_answer_timeout(self) -> Duration {
         let latency = &LatencyEstimate::default();
         Deadlines { latency, ..self }.answer_timeout()
     }
 
-    /// Returns the time without a token after which the token is declared lost, not counting the time for which it may be held.
+    /// Returns the time without a token after which the token is declared lost, not counting the
+    /// time for which it may be held.
     pub(crate) fn token_timeout(self) -> Duration {
         let timeout = self
             .timing
@@ -168,7 +181,8 @@ impl Deadlines<'_> {
             .min(self.timing.token)
     }
 
-    /// Returns how long a suspected node may take to answer. `configured` is the time for a small ring on a fast network.
+    /// Returns how long a suspected node may take to answer. `configured` is the time for a small
+    /// ring on a fast network.
     pub(super) fn suspect_timeout(self, configured: Duration) -> Duration {
         let wait = (configured * self.size).max(self.overload() * 3);
         self.doubled(wait.max(self.latency.delay(self.now) * MARGIN))

@@ -1,11 +1,13 @@
 //! The failure detector, which owns all that a node knows about its peers.
 //!
-//! The ring passes it observations ([`Rules`]) with a [`View`] of its own state, and carries out the [`Verdict`]s. The detector thus
-//! decides when a gather phase begins and who is in Totem's failed list. It can't harm safety: whatever it says, only equal JOINs and
-//! a commit token form a ring.
+//! The ring passes it observations ([`Rules`]) with a [`View`] of its own state, and carries out
+//! the [`Verdict`]s. The detector thus decides when a gather phase begins and who is in Totem's
+//! failed list. It can't harm safety: whatever it says, only equal JOINs and a commit token form a
+//! ring.
 //!
-//! There are two detectors. [`adaptive`] is ringwright's own, and applies the [`rules`]. [`plain`] has only Totem's two timeouts, and
-//! stands in for corosync in simulations. The book's chapter "Failure detection" explains each rule.
+//! There are two detectors. [`adaptive`] is ringwright's own, and applies the [`rules`]. [`plain`]
+//! has only Totem's two timeouts, and stands in for corosync in simulations. The book's chapter
+//! "Failure detection" explains each rule.
 
 mod adaptive;
 mod estimator;
@@ -53,7 +55,8 @@ pub(crate) enum Kind {
 }
 
 impl Detector {
-    /// Creates ringwright's detector, or corosync's if the timers are those of a simulated corosync.
+    /// Creates ringwright's detector, or corosync's if the timers are those of a simulated
+    /// corosync.
     pub(crate) fn new(configured: Timing, now: Instant) -> Self {
         let kind = if configured.simulates_corosync() {
             Kind::Plain(Plain::default())
@@ -82,7 +85,8 @@ impl Detector {
             return false;
         };
         let (usual, unreachable) = (self.latency.delay(now) * 2, timing.detection.unreachable);
-        // Answers that are no slower than the ring's ordinary delay, or that wouldn't raise the configured timeout, are no stall.
+        // Answers that are no slower than the ring's ordinary delay, or that wouldn't raise the
+        // configured timeout, are no stall.
         let is_stall = |delay| !unreachable.is_zero() && delay > usual.max(unreachable / MARGIN);
         self.latency.deadlines(now, timing, 1).token_timeout()
             > timing.token_loss_timeout(timing.hold_time() + usual)
@@ -92,7 +96,8 @@ impl Detector {
                 .any(|peer| now < peer.deaf_until || is_stall(peer.answer_time.get(now)))
     }
 
-    /// Returns true once each monitored host has passed or failed its test burst of pings, or if no pings are used.
+    /// Returns true once each monitored host has passed or failed its test burst of pings, or if no
+    /// pings are used.
     pub(crate) fn has_tested_hosts(&self, timing: &Timing) -> bool {
         let Kind::Adaptive(peers) = &self.kind else {
             return true;

@@ -1,7 +1,7 @@
 //! Decides whether the ring's failure detection is fast or patient.
 //!
-//! Each node advertises what it needs. This module keeps the advertisements of this node and of its peers, and derives the mode from them
-//! whenever the ring's context asks.
+//! Each node advertises what it needs. This module keeps the advertisements of this node and of its
+//! peers, and derives the mode from them whenever the ring's context asks.
 
 use crate::NodeId;
 use crate::timing::Timing;
@@ -13,7 +13,8 @@ use crate::timing::mode::{AdvertisedMode, AdvertisedModes, Cause, FailureDetecti
 pub(crate) struct Modes {
     /// The timers as configured.
     pub(crate) configured: Timing,
-    /// The reason why something on this node, such as Pacemaker, needs corosync's timeouts; `None` if nothing does.
+    /// The reason why something on this node, such as Pacemaker, needs corosync's timeouts; `None`
+    /// if nothing does.
     pub(crate) need: Option<Cause>,
     /// The mode that each node has advertised.
     pub(crate) advertised: AdvertisedModes,

@@ -1,4 +1,5 @@
-//! All that the adaptive detector knows about the other nodes. The [rules](super::rules) read and change it.
+//! All that the adaptive detector knows about the other nodes. The [rules](super::rules) read and
+//! change it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -21,13 +22,15 @@ pub(crate) struct Peers {
     pub(super) monitored: VecMap<NodeId, MonitoredHost>,
     /// What the ring is doing.
     pub(super) stage: Stage,
-    /// When the present gather phase began. A restart of the phase after a change of the lists doesn't change this time.
+    /// When the present gather phase began. A restart of the phase after a change of the lists
+    /// doesn't change this time.
     pub(super) gather_began: Instant,
     /// When the join list last grew, or the gather phase began.
     pub(super) join_list_grew: Instant,
     /// The deadline of the token timeout that was running when the gather phase began.
     pub(super) token_due: Instant,
-    /// The time of the token's last visit, if the installed ring ended because the token stayed away.
+    /// The time of the token's last visit, if the installed ring ended because the token stayed
+    /// away.
     pub(super) token_lost_since: Option<Instant>,
     /// When the token became overdue; `None` while it circulates.
     pub(super) overdue_since: Option<Instant>,
@@ -43,7 +46,8 @@ pub(crate) struct Peers {
     pub(super) is_in_minority: bool,
     /// When fragments of a long message were last seen to arrive slowly, from any node.
     pub(super) last_slow_reassembly: Option<Instant>,
-    /// When this node last showed a sign of an outage of its own: it lost its address, or it heard the first JOIN of a gather phase late.
+    /// When this node last showed a sign of an outage of its own: it lost its address, or it heard
+    /// the first JOIN of a gather phase late.
     pub(super) reconnected: Option<Instant>,
 }
 
@@ -67,13 +71,15 @@ pub(super) struct Peer {
     pub(super) last_heard: Option<Instant>,
     /// How long the node's host has recently taken to answer pings, stalls included.
     pub(super) answer_time: Estimator<LONG_MEMORY>,
-    /// When the first unanswered ping went to the node's host. This is only set if the node was then left out of a ring and hasn't been
-    /// heard since. It gives the length of the stall when the node returns.
+    /// When the first unanswered ping went to the node's host. This is only set if the node was
+    /// then left out of a ring and hasn't been heard since. It gives the length of the stall when
+    /// the node returns.
     pub(super) unreachable_since: Option<Instant>,
-    /// The token's last visit, if the node was left out of a ring after the token's loss and hasn't been heard since.
+    /// The token's last visit, if the node was left out of a ring after the token's loss and hasn't
+    /// been heard since.
     pub(super) silent_since: Option<Instant>,
-    /// Until this time, the node counts as deaf, and not as behind a queue, if it is heard while its
-    /// host answers no pings.
+    /// Until this time, the node counts as deaf, and not as behind a queue, if it is heard while
+    /// its host answers no pings.
     pub(super) deaf_until: Instant,
     /// Until this time, ICMP refusals from the node's host are ignored.
     pub(super) refusals_ignored_until: Instant,
@@ -88,19 +94,23 @@ pub(super) struct Peer {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Candidate {
-    /// Since when this gather phase has waited for the node; `None` if the node isn't in the join list yet.
+    /// Since when this gather phase has waited for the node; `None` if the node isn't in the join
+    /// list yet.
     pub(super) since: Option<Instant>,
     /// The contents of the node's last JOIN.
     pub(super) proposal: Option<Proposal>,
-    /// When the node last *answered*: it sent a JOIN which shows that it could form a ring with this node.
+    /// When the node last *answered*: it sent a JOIN which shows that it could form a ring with
+    /// this node.
     pub(super) answered: Option<Instant>,
-    /// The sign of a failure that was seen since the node's last answer, and the time from which that sign justifies an exclusion.
+    /// The sign of a failure that was seen since the node's last answer, and the time from which
+    /// that sign justifies an exclusion.
     pub(super) suspicion: Option<(Sign, Instant)>,
     /// True if the node's timeout has expired. The node then stays excluded until it answers.
     pub(super) is_overdue: bool,
     /// Since when the node has been answering with lists that differ from this node's lists.
     pub(super) dissents_since: Option<Instant>,
-    /// True if the node has disagreed for too long. This node then acts as if it didn't hear the node.
+    /// True if the node has disagreed for too long. This node then acts as if it didn't hear the
+    /// node.
     pub(super) is_rejected: bool,
     /// True if the detector excluded the node when it last computed the failed list.
     pub(super) is_excluded: bool,
@@ -113,7 +123,8 @@ pub(super) enum Sign {
     Refusal,
     /// The node has excluded this node.
     Exclusion,
-    /// The node's host doesn't answer pings, or the node has been silent for long and another member has excluded it.
+    /// The node's host doesn't answer pings, or the node has been silent for long and another
+    /// member has excluded it.
     Silence,
     /// The node hasn't answered at all, and a member that was able to hear it has excluded it.
     Witness,
@@ -133,8 +144,8 @@ pub(super) struct Proposal {
     pub(super) rank: Rank,
 }
 
-/// The priority of a node when one of two nodes that don't hear each other has to be excluded. The node with the lower rank stays. Ranks
-/// are compared field by field, in this order.
+/// The priority of a node when one of two nodes that don't hear each other has to be excluded. The
+/// node with the lower rank stays. Ranks are compared field by field, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Rank {
@@ -142,7 +153,8 @@ pub(super) struct Rank {
     pub(super) is_newcomer: bool,
     /// The node was paused or cut off, and its links may still be coming up.
     pub(super) was_away: bool,
-    /// The node runs corosync, whose failed list may only repeat or return the suspicions of other nodes.
+    /// The node runs corosync, whose failed list may only repeat or return the suspicions of other
+    /// nodes.
     pub(super) is_corosync: bool,
     /// The number of candidates that don't answer the node.
     pub(super) broken_paths: u16,
@@ -154,7 +166,8 @@ pub(super) struct Rank {
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct MonitoredHost {
-    /// True if the host has answered a test burst of pings, and each test ping since. Only then does its silence mean anything.
+    /// True if the host has answered a test burst of pings, and each test ping since. Only then
+    /// does its silence mean anything.
     pub(super) is_trusted: bool,
     /// When the last test of the host began; `None` before the first test.
     pub(super) tested: Option<Instant>,
@@ -171,7 +184,8 @@ pub(super) struct MonitoredHost {
     pub(super) is_relayed: bool,
     /// When a frame from the host's node last arrived, if that was after the token was last here.
     pub(super) spoke: Option<Instant>,
-    /// True if the host has reported a closed port since the token was last here. Its answers then say nothing about its node.
+    /// True if the host has reported a closed port since the token was last here. Its answers then
+    /// say nothing about its node.
     pub(super) is_refusing: bool,
 }
 
@@ -191,7 +205,8 @@ impl Peers {
         self.candidates.entry(node).or_default()
     }
 
-    /// Returns true if the last ring that this node wanted to form with `node` was formed without it.
+    /// Returns true if the last ring that this node wanted to form with `node` was formed without
+    /// it.
     pub(super) fn was_excluded(&self, node: NodeId) -> bool {
         self.all.get(&node).is_some_and(|peer| peer.exclusions > 0)
     }
@@ -201,8 +216,8 @@ impl Peers {
         candidate.answered >= Some(self.gather_began)
     }
 
-    /// Returns the nodes of the join list that have been silent for at least `wait`. `quiet_since` says since when a candidate has been
-    /// silent.
+    /// Returns the nodes of the join list that have been silent for at least `wait`. `quiet_since`
+    /// says since when a candidate has been silent.
     pub(super) fn quiet_for(
         &self,
         now: Instant,
@@ -221,7 +236,8 @@ impl Peers {
 }
 
 impl Candidate {
-    /// Records a sign of failure that counts from `due`. The first sign stays, unless the new sign depends less on this node's own health.
+    /// Records a sign of failure that counts from `due`. The first sign stays, unless the new sign
+    /// depends less on this node's own health.
     pub(super) fn suspect(&mut self, sign: Sign, due: Instant) {
         if matches!(
             (self.suspicion, sign),

@@ -1,5 +1,5 @@
-//! Totem's own failure detection, as corosync has it: a token timeout, a consensus timeout, and failed lists that only grow.
-//! Simulations use it to stand in for corosync.
+//! Totem's own failure detection, as corosync has it: a token timeout, a consensus timeout, and
+//! failed lists that only grow. Simulations use it to stand in for corosync.
 
 use alloc::collections::BTreeSet;
 
@@ -13,8 +13,8 @@ use crate::{Instant, NodeId};
 pub(crate) struct Plain {
     /// The nodes whose JOIN has matched this node's lists; empty outside the gather phase.
     consensus: BTreeSet<NodeId>,
-    /// True if all candidates had agreed when the consensus timeout expired. The representative then gets one more token timeout to send
-    /// the commit token.
+    /// True if all candidates had agreed when the consensus timeout expired. The representative
+    /// then gets one more token timeout to send the commit token.
     is_extended: bool,
     /// When the ring was installed; `None` while the next ring is being committed.
     installed: Option<Instant>,
@@ -23,7 +23,8 @@ pub(crate) struct Plain {
 }
 
 impl Plain {
-    /// Counts a JOIN with equal lists for consensus, and otherwise adopts its failed list as corosync does.
+    /// Counts a JOIN with equal lists for consensus, and otherwise adopts its failed list as
+    /// corosync does.
     fn on_join(&mut self, view: &mut View<'_>, join: &Join) {
         let from = join.system_from;
         if !join.is_leave()
@@ -33,7 +34,8 @@ impl Plain {
             self.consensus.insert(from);
             return;
         }
-        // Right after a ring was installed, a sender may not know of it yet. It repeats its JOIN if that still applies.
+        // Right after a ring was installed, a sender may not know of it yet. It repeats its JOIN if
+        // that still applies.
         let is_early = self
             .installed
             .is_some_and(|at| view.now < at + view.timing.join);
@@ -96,7 +98,8 @@ impl Rules for Plain {
     }
 
     fn accepts_frame(&mut self, view: &mut View<'_>, from: NodeId, join: Option<&Join>) -> bool {
-        // After a pause, the datagrams in the sockets are as old as this JOIN. The sender will repeat it.
+        // After a pause, the datagrams in the sockets are as old as this JOIN. The sender will
+        // repeat it.
         let is_outdated = view.latency.last_pause.is_some_and(|(end, length)| {
             length > view.timing.token / 2
                 && self.drained < end

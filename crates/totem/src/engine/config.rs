@@ -1,5 +1,5 @@
-//! The configuration of an [`Engine`](crate::Engine), which it gets at startup and again on each reload. The crate `ringwright-conf`
-//! builds it from corosync.conf.
+//! The configuration of an [`Engine`](crate::Engine), which it gets at startup and again on each
+//! reload. The crate `ringwright-conf` builds it from corosync.conf.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -11,8 +11,8 @@ use crate::{NodeId, quorum, wire};
 /// Default totempg packet size: a netmtu of 1500 minus twice the MCAST header, as in corosync.
 pub const NET_MTU_DEFAULT: usize = 1500 - 2 * wire::MCAST_HEADER_LEN;
 
-/// Valid packet sizes in bytes. The largest still fits in one message of knet when wrapped as an old message during recovery; UDP
-/// datagrams end 29 bytes earlier.
+/// Valid packet sizes in bytes. The largest still fits in one message of knet when wrapped as an
+/// old message during recovery; UDP datagrams end 29 bytes earlier.
 pub const NET_MTU_RANGE: core::ops::RangeInclusive<usize> =
     206..=wire::DATAGRAM_MAX - 2 * wire::MCAST_HEADER_LEN;
 
@@ -26,7 +26,8 @@ pub struct NodeEntry {
     pub name: String,
     /// `nodelist.node.ring0_addr`, as displayed.
     pub address: String,
-    /// Addresses of all links, the first link's first. Datagrams go there, and no resource may use any of these addresses.
+    /// Addresses of all links, the first link's first. Datagrams go there, and no resource may use
+    /// any of these addresses.
     pub links: Vec<IpAddr>,
 }
 
@@ -60,8 +61,9 @@ impl NodeEntry {
     }
 }
 
-/// The configuration of a node: its id, the nodelist, and corosync's defaults for whatever isn't set. [`Engine::new`](crate::Engine::new)
-/// and [`Input::Reconfigure`](crate::Input::Reconfigure) refuse invalid values with a [`ConfigError`].
+/// The configuration of a node: its id, the nodelist, and corosync's defaults for whatever isn't
+/// set. [`Engine::new`](crate::Engine::new) and [`Input::Reconfigure`](crate::Input::Reconfigure)
+/// refuse invalid values with a [`ConfigError`].
 ///
 /// ```
 /// use ringwright_totem::ring::timing::{Timing, TimingKeys};
@@ -102,8 +104,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// Returns the configuration of node `me`, which must be one of `nodes`, the whole nodelist in order: 1 to 384 different ids above
-    /// 0, or entries with names and addresses.
+    /// Returns the configuration of node `me`, which must be one of `nodes`, the whole nodelist in
+    /// order: 1 to 384 different ids above 0, or entries with names and addresses.
     #[must_use]
     pub fn new<N: Into<NodeEntry>>(
         me: impl Into<NodeId>,
@@ -123,46 +125,50 @@ impl Config {
         }
     }
 
-    /// Sets the ring's timers and constants, the same on every node. Default: corosync's for this number of nodes.
+    /// Sets the ring's timers and constants, the same on every node. Default: corosync's for this
+    /// number of nodes.
     #[must_use]
     pub fn with_timing(mut self, timing: Timing) -> Self {
         self.timing = timing;
         self
     }
 
-    /// Sets the maximum size of a totempg packet, in bytes, within [`NET_MTU_RANGE`]. It can't change while the node runs. Default:
-    /// [`NET_MTU_DEFAULT`]. Source: `totem.netmtu`, less the headers.
+    /// Sets the maximum size of a totempg packet, in bytes, within [`NET_MTU_RANGE`]. It can't
+    /// change while the node runs. Default: [`NET_MTU_DEFAULT`]. Source: `totem.netmtu`, less the
+    /// headers.
     #[must_use]
     pub fn with_net_mtu(mut self, bytes: usize) -> Self {
         self.net_mtu = bytes;
         self
     }
 
-    /// Sets the version of the configuration, which the members compare. Default: 0, for none. Source: `totem.config_version`.
+    /// Sets the version of the configuration, which the members compare. Default: 0, for none.
+    /// Source: `totem.config_version`.
     #[must_use]
     pub fn with_config_version(mut self, version: u64) -> Self {
         self.config_version = version;
         self
     }
 
-    /// Sets whether the transport drops datagrams from addresses outside the nodelist. Default: yes. Source:
-    /// `totem.block_unlisted_ips`.
+    /// Sets whether the transport drops datagrams from addresses outside the nodelist. Default:
+    /// yes. Source: `totem.block_unlisted_ips`.
     #[must_use]
     pub fn with_block_unlisted(mut self, block: bool) -> Self {
         self.block_unlisted = block;
         self
     }
 
-    /// Sets votequorum's options, or `None` for no provider: every node is then always quorate. This can't change while the node runs.
-    /// Default: votequorum with a vote for each node. Source: section `quorum`.
+    /// Sets votequorum's options, or `None` for no provider: every node is then always quorate.
+    /// This can't change while the node runs. Default: votequorum with a vote for each node.
+    /// Source: section `quorum`.
     #[must_use]
     pub fn with_quorum(mut self, options: Option<quorum::Options>) -> Self {
         self.quorum = options;
         self
     }
 
-    /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no quorum until
-    /// `Request::Coordination` has started its cluster.
+    /// Takes the quorum from the cluster's agreed voters in place of votequorum. The node has no
+    /// quorum until `Request::Coordination` has started its cluster.
     #[must_use]
     pub fn with_registry_quorum(mut self) -> Self {
         (self.quorum, self.uses_registry_quorum) = (None, true);
@@ -174,9 +180,10 @@ impl Config {
         self.uses_registry_quorum
     }
 
-    /// Declares that the caller carries out [`Output::Preallocate`](crate::Output::Preallocate), which stores ring sequence numbers in the
-    /// background, so that no ring waits for this node's disk. A running node keeps its setting. Default: no; the commit token then waits
-    /// for each [`Output::Store`](crate::Output::Store).
+    /// Declares that the caller carries out [`Output::Preallocate`](crate::Output::Preallocate),
+    /// which stores ring sequence numbers in the background, so that no ring waits for this node's
+    /// disk. A running node keeps its setting. Default: no; the commit token then waits for each
+    /// [`Output::Store`](crate::Output::Store).
     #[must_use]
     pub fn with_preallocation(mut self, preallocates: bool) -> Self {
         self.preallocates = preallocates;
@@ -199,7 +206,8 @@ impl Config {
         self.nodes.iter().map(|node| node.id).collect()
     }
 
-    /// Returns true if a node may become a voter. If quorum comes from the voters, the nodelist follows them, so any node may.
+    /// Returns true if a node may become a voter. If quorum comes from the voters, the nodelist
+    /// follows them, so any node may.
     #[must_use]
     pub fn admits(&self, id: NodeId) -> bool {
         self.uses_registry_quorum || self.nodes.iter().any(|node| node.id == id)

@@ -1,5 +1,5 @@
-//! The text of the engine's events, as the daemon logs them. `ringwright explain` parses these lines, so a change here needs a change in
-//! the crate `ringwright-explain`.
+//! The text of the engine's events, as the daemon logs them. `ringwright explain` parses these
+//! lines, so a change here needs a change in the crate `ringwright-explain`.
 
 use core::fmt;
 

@@ -1,5 +1,6 @@
-//! The engine's interface: the [`Input`]s that its caller passes in, and the [`Output`]s that the caller has to carry out. All contact with
-//! sockets, disks and clients goes through these two types.
+//! The engine's interface: the [`Input`]s that its caller passes in, and the [`Output`]s that the
+//! caller has to carry out. All contact with sockets, disks and clients goes through these two
+//! types.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -51,7 +52,8 @@ pub enum Input {
     Timeout,
     /// The transport has learned something about the path to a peer.
     LinkHint(LinkHint),
-    /// The write that [`Output::Preallocate`] asked for has completed. The number is its ring sequence.
+    /// The write that [`Output::Preallocate`] asked for has completed. The number is its ring
+    /// sequence.
     Preallocated(u64),
     /// Pass `true` while a local client, such as Pacemaker, dlm or sbd, fences nodes that leave the
     /// membership. The whole ring is then [patient](crate::ring::Mode), so that a short pause
@@ -93,8 +95,8 @@ pub enum Input {
     },
     /// A votequorum call from an operator or this node's quorum device.
     Quorum(QuorumCall),
-    /// An operator asks all members to reload their configuration, as `corosync-cfgtool -R` does. Each gets [`Event::Reload`],
-    /// including this one.
+    /// An operator asks all members to reload their configuration, as `corosync-cfgtool -R` does.
+    /// Each gets [`Event::Reload`], including this one.
     Reload,
     /// An operator tells a member to exit at once. It gets [`Event::Killed`].
     Kill {
@@ -103,16 +105,17 @@ pub enum Input {
         /// The reason, which the member logs.
         reason: cfg::KillReason,
     },
-    /// This node takes step 1 or 2 of a key change: all members are notified, and [`Event::Rekey`] reports when. Until
-    /// then, the old step applies.
+    /// This node takes step 1 or 2 of a key change: all members are notified, and [`Event::Rekey`]
+    /// reports when. Until then, the old step applies.
     Rekey {
         /// The step.
         phase: u32,
     },
-    /// The configuration was reloaded. Rejected if `me`, `net_mtu` or the use of votequorum changed. Votequorum options that are
-    /// fixed at startup keep their value.
+    /// The configuration was reloaded. Rejected if `me`, `net_mtu` or the use of votequorum
+    /// changed. Votequorum options that are fixed at startup keep their value.
     Reconfigure(Box<Config>),
-    /// This node leaves gracefully: queued messages are sent first, and [`Output::Left`] is the last output.
+    /// This node leaves gracefully: queued messages are sent first, and [`Output::Left`] is the
+    /// last output.
     Leave,
 }
 
@@ -145,7 +148,8 @@ pub enum DeviceCall {
         /// The new name.
         new: DeviceName,
     },
-    /// Reports that the device is alive, with its vote. Also accepted during synchronisation, which waits for it.
+    /// Reports that the device is alive, with its vote. Also accepted during synchronisation, which
+    /// waits for it.
     Poll {
         /// The device.
         name: DeviceName,
@@ -202,13 +206,15 @@ pub enum Rejected {
     Leaving,
 }
 
-/// An action for the host to carry out, in order. Exhaustive, so that unhandled new variants fail to compile.
+/// An action for the host to carry out, in order. Exhaustive, so that unhandled new variants fail
+/// to compile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Persist this before carrying out any later output.
     Store(Stable),
-    /// Persist this state in the background, and then pass [`Input::Preallocated`]. Later outputs need not wait for the write, except for a
-    /// later [`Output::Store`]. This output only occurs with [`Config::with_preallocation`], and never while another is pending.
+    /// Persist this state in the background, and then pass [`Input::Preallocated`]. Later outputs
+    /// need not wait for the write, except for a later [`Output::Store`]. This output only occurs
+    /// with [`Config::with_preallocation`], and never while another is pending.
     Preallocate(Stable),
     /// Send a datagram.
     Transmit {
@@ -221,8 +227,8 @@ pub enum Output {
     Group(group::Event),
     /// Discard all datagrams pending in the sockets.
     Drain,
-    /// Ping the given node's host once, and report an answer as [`LinkHint::HostUp`]. A caller that can't send pings ignores this output; a
-    /// dead host is then noticed later.
+    /// Ping the given node's host once, and report an answer as [`LinkHint::HostUp`]. A caller that
+    /// can't send pings ignores this output; a dead host is then noticed later.
     Ping(NodeId),
     /// Report an event.
     Event(Event),
@@ -236,7 +242,8 @@ pub enum Output {
 pub enum Event {
     /// The ring protocol changed phase or dropped something.
     Ring(ring::Event),
-    /// The transitional configuration: the members that move from the old ring to the next ring together.
+    /// The transitional configuration: the members that move from the old ring to the next ring
+    /// together.
     Transitional(Configuration),
     /// A new ring is installed.
     Regular(Configuration),
@@ -264,7 +271,8 @@ pub enum Event {
         /// The version, 0 for none.
         version: u64,
     },
-    /// An operator asks all members to reload their configuration: pass the result in [`Input::Reconfigure`].
+    /// An operator asks all members to reload their configuration: pass the result in
+    /// [`Input::Reconfigure`].
     Reload {
         /// The node that received the request.
         by: NodeId,
@@ -290,7 +298,8 @@ pub enum Event {
         /// The reason given.
         reason: cfg::KillReason,
     },
-    /// A part of a group's message of more than 16 MiB, which isn't reassembled. The daemon passes it on to programs that use libcpg.
+    /// A part of a group's message of more than 16 MiB, which isn't reassembled. The daemon passes
+    /// it on to programs that use libcpg.
     Part {
         /// The group.
         group: GroupName,

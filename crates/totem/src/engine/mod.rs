@@ -1,7 +1,8 @@
 //! The [`Engine`]: the complete protocol of one node, and the crate's entry point.
 //!
-//! The engine connects the ring (membership and order), the send queues and reassembly, the synchronisation of services, votequorum and the
-//! process groups. These parts don't know each other. After each input, the engine moves outputs between them until all are idle.
+//! The engine connects the ring (membership and order), the send queues and reassembly, the
+//! synchronisation of services, votequorum and the process groups. These parts don't know each
+//! other. After each input, the engine moves outputs between them until all are idle.
 
 mod advertised_mode;
 mod config;
@@ -53,13 +54,15 @@ pub struct Engine {
     partial_normal: Reassembly,
     /// The barriers by which the services synchronise on a new ring.
     sync: Sync,
-    /// The members of the last transitional configuration: the nodes that came from the old ring together with this node.
+    /// The members of the last transitional configuration: the nodes that came from the old ring
+    /// together with this node.
     transitional: Vec<NodeId>,
     /// The comparison of `config_version` with the other members.
     version: ConfigVersion,
     /// The votequorum service; `None` if no quorum provider is configured.
     quorum: Option<Votequorum>,
-    /// Configuration reloaded during synchronisation, to be announced to the other members afterwards.
+    /// Configuration reloaded during synchronisation, to be announced to the other members
+    /// afterwards.
     unannounced: Option<Box<Config>>,
     /// The reasons for which this node currently needs corosync's timeouts.
     needs: BTreeSet<Cause>,
@@ -67,7 +70,8 @@ pub struct Engine {
     announced: Option<AdvertisedMode>,
     /// The process groups (cpg).
     groups: Groups,
-    /// The process id and group of the local process whose messages overtake other queued messages. It is the resource manager.
+    /// The process id and group of the local process whose messages overtake other queued messages.
+    /// It is the resource manager.
     urgent: Option<(u32, GroupName)>,
     /// The state that was last given to the caller to store.
     stable: Stable,
@@ -94,7 +98,8 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Returns a [`ConfigError`] if the nodelist, the packet size or the quorum options are invalid.
+    /// Returns a [`ConfigError`] if the nodelist, the packet size or the quorum options are
+    /// invalid.
     pub fn new(
         config: Config,
         stable: Stable,
@@ -162,7 +167,8 @@ impl Engine {
             arena: Arena::default(),
             outputs,
         };
-        // If both halves of a split can be quorate, a false alarm would start the same work twice. So the ring has to be patient.
+        // If both halves of a split can be quorate, a false alarm would start the same work twice.
+        // So the ring has to be patient.
         if needs_no_majority {
             engine.set_need(Cause::Quorum, true);
         }
@@ -170,12 +176,14 @@ impl Engine {
         Ok(engine)
     }
 
-    /// Processes one input. `now` must not go backwards. Inputs after [`Output::Left`] change nothing.
+    /// Processes one input. `now` must not go backwards. Inputs after [`Output::Left`] change
+    /// nothing.
     ///
     /// # Errors
     ///
-    /// Returns [`Rejected`] for a request that can't be carried out, such as a message when the send queue is full. The engine is then
-    /// unchanged. Datagrams and timeouts are never rejected: a malformed datagram is counted and reported as an event.
+    /// Returns [`Rejected`] for a request that can't be carried out, such as a message when the
+    /// send queue is full. The engine is then unchanged. Datagrams and timeouts are never rejected:
+    /// a malformed datagram is counted and reported as an event.
     pub fn handle_input(&mut self, now: Instant, input: Input) -> Result<(), Rejected> {
         self.now = now;
         match input {
@@ -197,7 +205,8 @@ impl Engine {
             Input::Preallocated(seq) => self.ring.handle_preallocated(now, seq, &mut self.queues),
             Input::ConservativeTimeouts(applies) => self.set_need(Cause::Program, applies),
             Input::Leave => self.leave(),
-            // The remaining inputs are requests of local clients, which a leaving node no longer accepts.
+            // The remaining inputs are requests of local clients, which a leaving node no longer
+            // accepts.
             _ if self.leaving.is_some() || self.left => return Err(Rejected::Leaving),
             Input::JoinGroup { pid, group } => {
                 self.check_capacity(0)?;
@@ -329,7 +338,8 @@ impl Engine {
         }
     }
 
-    /// Returns an error if the send queue can't take `len` more bytes. 64 KiB always stay free for the services' own messages.
+    /// Returns an error if the send queue can't take `len` more bytes. 64 KiB always stay free for
+    /// the services' own messages.
     fn check_capacity(&self, len: usize) -> Result<(), Rejected> {
         let reserve = 64 << 10;
         let limit = QUEUE_BYTES_MAX - reserve;
@@ -358,7 +368,8 @@ impl Engine {
         }
     }
 
-    /// Completes a graceful exit once the last messages have been sent, or if there is no ring to send them on.
+    /// Completes a graceful exit once the last messages have been sent, or if there is no ring to
+    /// send them on.
     fn leave_if_idle(&mut self) {
         let alone = self.ring.phase() != PhaseName::Operational;
         if self.leaving.is_some()
@@ -396,7 +407,8 @@ impl Engine {
         self.queue(head, tail, place);
     }
 
-    /// Appends a message to the normal send queue, and asks for the token unless services are being synchronised.
+    /// Appends a message to the normal send queue, and asks for the token unless services are being
+    /// synchronised.
     fn queue(&mut self, head: Bytes, tail: Bytes, place: Place) {
         self.queues
             .normal
@@ -412,7 +424,8 @@ impl Engine {
         }
     }
 
-    /// Moves outputs between the ring, votequorum and the synchronisation until none of them has any left.
+    /// Moves outputs between the ring, votequorum and the synchronisation until none of them has
+    /// any left.
     fn settle(&mut self) {
         loop {
             let moved =
@@ -424,7 +437,8 @@ impl Engine {
         self.leave_if_idle();
     }
 
-    /// Appends group events in order, so that a message precedes the configuration change that follows it.
+    /// Appends group events in order, so that a message precedes the configuration change that
+    /// follows it.
     fn take_group_events(&mut self) {
         while let Some(event) = self.groups.poll_event() {
             self.outputs.push_back(Output::Group(event));
@@ -463,7 +477,8 @@ impl Engine {
         moved
     }
 
-    /// Handles a transitional configuration: the messages of departed members will never be completed.
+    /// Handles a transitional configuration: the messages of departed members will never be
+    /// completed.
     fn on_transitional(&mut self, configuration: Configuration) {
         self.sync.abort();
         for &node in &configuration.left {
@@ -471,7 +486,8 @@ impl Engine {
             self.partial_normal.forget(node);
         }
         if !configuration.members.is_empty() {
-            // Drop service messages about the previous ring, but keep the introductions sent before the first ring.
+            // Drop service messages about the previous ring, but keep the introductions sent before
+            // the first ring.
             self.queues.sync.clear();
         }
         self.queues.normal.restart();
@@ -484,13 +500,15 @@ impl Engine {
         let Configuration {
             ring_id, members, ..
         } = &configuration;
-        // This must not happen earlier: messages that are delivered in the transitional configuration still belong to the previous ring.
+        // This must not happen earlier: messages that are delivered in the transitional
+        // configuration still belong to the previous ring.
         self.queues.synchronising = true;
         self.sync
             .start(*ring_id, members, self.ring.uses_extensions());
         if self.ring.uses_extensions() {
-            // Only corosync continues a message from the previous synchronisation. Without corosync, a leftover fragment can only be
-            // forged, and it would block this synchronisation.
+            // Only corosync continues a message from the previous synchronisation. Without
+            // corosync, a leftover fragment can only be forged, and it would block this
+            // synchronisation.
             self.partial_sync = Reassembly::default();
         }
         self.version.init();
@@ -527,7 +545,8 @@ impl Engine {
 
     /// Handles a complete message from a member.
     fn on_complete(&mut self, node: NodeId, mut message: Bytes) {
-        // Nearly all messages are plain group messages, which take this path without a full decoding.
+        // Nearly all messages are plain group messages, which take this path without a full
+        // decoding.
         if let Some((group, pid)) = cpg::strip_mcast(&mut message) {
             let (from, payload) = (group::Process { node, pid }, message);
             if let Some(group) = self.groups.accept(&group, from).cloned() {

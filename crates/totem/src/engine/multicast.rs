@@ -1,5 +1,6 @@
-//! Messages from local processes to their groups. [`Engine::handle_input`] calls these methods, which check a message, split it if it is
-//! long, and queue it for the ring as a message of corosync's `cpg` service.
+//! Messages from local processes to their groups. [`Engine::handle_input`] calls these methods,
+//! which check a message, split it if it is long, and queue it for the ring as a message of
+//! corosync's `cpg` service.
 
 use bytes::Bytes;
 

@@ -1,5 +1,5 @@
-//! The engine's two queues of messages that wait for the token, and the priority of messages within them. The ring takes packets from the
-//! queues through the trait [`Source`].
+//! The engine's two queues of messages that wait for the token, and the priority of messages within
+//! them. The ring takes packets from the queues through the trait [`Source`].
 
 use core::time::Duration;
 
@@ -13,7 +13,8 @@ use crate::wire::Writer;
 pub(super) enum Place {
     /// At the end of the queue.
     Last,
-    /// At the end of the queue, and no later message may overtake it: later messages may rely on an operator's request.
+    /// At the end of the queue, and no later message may overtake it: later messages may rely on an
+    /// operator's request.
     LastWithoutOvertaking,
     /// Ahead of other processes' messages.
     Urgent,
@@ -60,15 +61,16 @@ impl Source for SendQueues {
 }
 
 impl Engine {
-    /// Lets the messages of one local process overtake the messages that other local processes have queued. The process's own messages keep
-    /// their order. Call this before the process joins its group.
+    /// Lets the messages of one local process overtake the messages that other local processes have
+    /// queued. The process's own messages keep their order. Call this before the process joins its
+    /// group.
     #[doc(hidden)]
     pub fn prioritise(&mut self, pid: u32, group: GroupName) {
         self.urgent = Some((pid, group));
     }
 
-    /// Limits how long this node's messages may make other datagrams wait in the network's queues. Flow control sends less to stay below
-    /// that time. Default: `None`, for no further limit.
+    /// Limits how long this node's messages may make other datagrams wait in the network's queues.
+    /// Flow control sends less to stay below that time. Default: `None`, for no further limit.
     #[doc(hidden)]
     pub fn limit_queueing(&mut self, max: Option<Duration>) {
         self.ring.limit_queueing(max);

@@ -1,5 +1,6 @@
-//! An operator's requests to a running cluster: reload the configuration, kill a node, change the key. They are sent as messages of
-//! corosync's `cfg` service, so all members see them at the same point of the total order.
+//! An operator's requests to a running cluster: reload the configuration, kill a node, change the
+//! key. They are sent as messages of corosync's `cfg` service, so all members see them at the same
+//! point of the total order.
 
 use alloc::boxed::Box;
 
@@ -14,7 +15,8 @@ use crate::ring::Cause;
 use crate::wire::service::{Message, Source, cfg, cmap};
 
 impl Engine {
-    /// Asks all members, including this node, to reload their configuration, at the same point of the total order.
+    /// Asks all members, including this node, to reload their configuration, at the same point of
+    /// the total order.
     pub(super) fn request_reload(&mut self) -> Result<(), Rejected> {
         self.check_capacity(0)?;
         let (node, conn) = (self.me, 0);
@@ -31,8 +33,9 @@ impl Engine {
         Ok(())
     }
 
-    /// Announces a step of a key change to all members, including this node. Each node takes the step once its own message is
-    /// delivered: it first sends with the new key, and later refuses the old one.
+    /// Announces a step of a key change to all members, including this node. Each node takes the
+    /// step once its own message is delivered: it first sends with the new key, and later refuses
+    /// the old one.
     pub(super) fn announce_rekey(&mut self, phase: u32) -> Result<(), Rejected> {
         self.check_capacity(0)?;
         self.queue(
@@ -43,8 +46,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Applies the options that can change at runtime. The ring is updated immediately, since a wrong nodelist may keep it from
-    /// forming.
+    /// Applies the options that can change at runtime. The ring is updated immediately, since a
+    /// wrong nodelist may keep it from forming.
     pub(super) fn reconfigure(&mut self, config: Box<Config>) -> Result<(), Rejected> {
         self.check_reloaded(&config).map_err(Rejected::Config)?;
         self.ring
@@ -62,7 +65,8 @@ impl Engine {
         Ok(())
     }
 
-    /// Returns an error if a reloaded configuration changes an option that is fixed while the node runs.
+    /// Returns an error if a reloaded configuration changes an option that is fixed while the node
+    /// runs.
     fn check_reloaded(&self, config: &Config) -> Result<(), ConfigError> {
         for (key, same) in [
             ("nodelist.node.nodeid", config.me == self.me),

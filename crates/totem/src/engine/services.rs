@@ -1,5 +1,5 @@
-//! What each service does while the services synchronise on a new ring. The barrier engine in [`crate::sync`] decides when each step is
-//! due.
+//! What each service does while the services synchronise on a new ring. The barrier engine in
+//! [`crate::sync`] decides when each step is due.
 
 use super::Engine;
 use super::io::Event;
@@ -20,7 +20,8 @@ impl Engine {
                 self.advertise_mode();
             }
             CPG => {
-                // ringwright ignores downlists. Each fills a packet, so they would be a third of all packets of the synchronisation.
+                // ringwright ignores downlists. Each fills a packet, so they would be a third of
+                // all packets of the synchronisation.
                 let omits_downlist = self.ring.uses_extensions();
                 for message in self.groups.sync_process() {
                     if !(omits_downlist && matches!(message, cpg::Message::Downlist { .. })) {

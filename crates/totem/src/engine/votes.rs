@@ -1,4 +1,5 @@
-//! Connects votequorum to the engine: passes it the calls of operators and quorum devices, and turns its outputs into messages and events.
+//! Connects votequorum to the engine: passes it the calls of operators and quorum devices, and
+//! turns its outputs into messages and events.
 
 use super::Engine;
 use super::io::{DeviceCall, Event, QuorumCall, Rejected};
@@ -8,7 +9,8 @@ use crate::wire::service::Message;
 impl Engine {
     pub(super) fn call_quorum(&mut self, call: &QuorumCall) -> Result<(), Rejected> {
         let quorum = self.quorum.as_mut().ok_or(Rejected::NoQuorum)?;
-        // The synchronisation may be waiting for a device's poll, and a device that has just started makes its other calls first.
+        // The synchronisation may be waiting for a device's poll, and a device that has just
+        // started makes its other calls first.
         if self.queues.synchronising && !matches!(call, QuorumCall::Device(_)) {
             return Err(Rejected::Synchronising);
         }

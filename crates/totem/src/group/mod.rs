@@ -1,7 +1,8 @@
 //! The layers directly above the ring, which only orders packets of a limited size.
 //!
-//! The send queue packs messages into packets and fragments long messages, like corosync's totempg. Reassembly reverses that. Process
-//! groups (cpg) then deliver each message to the local processes that have joined its group.
+//! The send queue packs messages into packets and fragments long messages, like corosync's totempg.
+//! Reassembly reverses that. Process groups (cpg) then deliver each message to the local processes
+//! that have joined its group.
 
 mod process;
 mod reassembly;

@@ -1,5 +1,5 @@
-//! Reassembles messages from the packets that the ring delivers. A long message spans several consecutive packets of its sender, so there
-//! is one partial message for each sender.
+//! Reassembles messages from the packets that the ring delivers. A long message spans several
+//! consecutive packets of its sender, so there is one partial message for each sender.
 
 use alloc::vec::Vec;
 
@@ -22,7 +22,8 @@ pub enum Undeliverable {
     /// The packet's lengths are wrong.
     #[error("{0}")]
     Malformed(Malformed),
-    /// The message exceeded [`MESSAGE_MAX`] or arrived in more pieces than the smallest packets need, and was dropped.
+    /// The message exceeded [`MESSAGE_MAX`] or arrived in more pieces than the smallest packets
+    /// need, and was dropped.
     #[error("a message of more than {MESSAGE_MAX} bytes")]
     TooLong,
 }
@@ -35,7 +36,8 @@ struct Partial {
     parts: Vec<Bytes>,
     /// Total size of `parts` in bytes.
     len: usize,
-    /// The fragment id of the sender's last packet, which its next packet has to continue; 0 if that packet ended a message.
+    /// The fragment id of the sender's last packet, which its next packet has to continue; 0 if
+    /// that packet ended a message.
     last_fragment: u8,
     /// The beginning of the message was missed: drop everything up to the next end of a message.
     throw_away: bool,
@@ -90,7 +92,8 @@ impl Reassembly {
 
 impl Partial {
     fn push(&mut self, packet: Packet, arena: &mut Arena) -> Result<Vec<Bytes>, Undeliverable> {
-        // The packet doesn't continue the fragment that we have, so the beginning of its first message is lost.
+        // The packet doesn't continue the fragment that we have, so the beginning of its first
+        // message is lost.
         if self.throw_away || packet.continuation != self.last_fragment {
             self.throw_away = true;
             return Ok(Vec::new());

@@ -1,5 +1,5 @@
-//! The calls with which an operator changes votes while the cluster runs, as with `corosync-quorumtool`. Each call is checked locally, and
-//! then sent to all members.
+//! The calls with which an operator changes votes while the cluster runs, as with
+//! `corosync-quorumtool`. Each call is checked locally, and then sent to all members.
 
 use super::{DEVICE, Votequorum};
 use crate::NodeId;
@@ -7,13 +7,15 @@ use crate::wire::service::votequorum::{
     Message, PARAM_CANCEL_WAIT_FOR_ALL, PARAM_EXPECTED_VOTES, PARAM_VOTES,
 };
 
-/// Error for a rejected call, which changed nothing. [`CallError::code`] returns corosync's error code.
+/// Error for a rejected call, which changed nothing. [`CallError::code`] returns corosync's error
+/// code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.name())]
 pub enum CallError {
     /// Another registration is in progress. Error code 6.
     TryAgain,
-    /// The value would put the cluster in an invalid state, or the device's name does not match. Error code 7.
+    /// The value would put the cluster in an invalid state, or the device's name does not match.
+    /// Error code 7.
     InvalidParam,
     /// The configuration does not allow a quorum device. Error code 11.
     Access,
@@ -58,11 +60,13 @@ impl CallError {
 }
 
 impl Votequorum {
-    /// Sets the expected votes of the whole partition until the next restart, as `corosync-quorumtool -e` does.
+    /// Sets the expected votes of the whole partition until the next restart, as
+    /// `corosync-quorumtool -e` does.
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::InvalidParam`] if more than `votes` votes are already present, or if a quorate partition would lose quorum.
+    /// Returns [`CallError::InvalidParam`] if more than `votes` votes are already present, or if a
+    /// quorate partition would lose quorum.
     pub fn set_expected(&mut self, votes: u32) -> Result<(), CallError> {
         let tally = self.tally();
         let quorum = self.threshold(&tally, true, votes);
@@ -83,8 +87,8 @@ impl Votequorum {
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::NameNotFound`] for an unknown node, and [`CallError::InvalidParam`] if this partition would have no quorum
-    /// afterwards.
+    /// Returns [`CallError::NameNotFound`] for an unknown node, and [`CallError::InvalidParam`] if
+    /// this partition would have no quorum afterwards.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CallError> {
         let before =
             core::mem::replace(self.votes_mut(node).ok_or(CallError::NameNotFound)?, votes);
@@ -104,7 +108,8 @@ impl Votequorum {
         Ok(())
     }
 
-    /// Cancels `wait_for_all` in the whole partition, as the cmap key `quorum.cancel_wait_for_all` does.
+    /// Cancels `wait_for_all` in the whole partition, as the cmap key `quorum.cancel_wait_for_all`
+    /// does.
     pub fn cancel_wait_for_all(&mut self) {
         let node = self.me;
         self.send(Message::Reconfigure {

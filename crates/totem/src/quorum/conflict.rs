@@ -1,11 +1,13 @@
-//! What votequorum reports about its options: a [`Refusal`] for a conflict that prevents the start, and a [`Notice`] for a conflict that it
-//! resolves itself. The checks are in the module `rules`, and are numbered in the order in which corosync makes them.
+//! What votequorum reports about its options: a [`Refusal`] for a conflict that prevents the start,
+//! and a [`Notice`] for a conflict that it resolves itself. The checks are in the module `rules`,
+//! and are numbered in the order in which corosync makes them.
 
 use core::fmt;
 
 use crate::NodeId;
 
-/// A combination of options with which corosync 3.1.7 refuses to start (its daemon exits with status 20).
+/// A combination of options with which corosync 3.1.7 refuses to start (its daemon exits with
+/// status 20).
 ///
 /// [`Refusal::rule`] numbers them in the order in which the configuration is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -17,7 +19,8 @@ pub enum Refusal {
     /// Rule 2: `two_node` with a quorum device.
     #[error("two_node cannot be combined with a quorum device")]
     TwoNodeWithDevice,
-    /// Rule 6: `auto_tie_breaker` and `last_man_standing` with an odd number of votes and without `wait_for_all`.
+    /// Rule 6: `auto_tie_breaker` and `last_man_standing` with an odd number of votes and without
+    /// `wait_for_all`.
     #[error(
         "auto_tie_breaker with last_man_standing and an odd sum of votes ({sum}) needs wait_for_all"
     )]
@@ -111,32 +114,36 @@ fn too_many_device_votes(votes: Option<u32>, expected: u32) -> alloc::string::St
 pub enum Notice {
     /// `auto_tie_breaker_node` has no effect because `auto_tie_breaker` is off. Rule 3.
     TieBreakerNodeUnused,
-    /// `auto_tie_breaker_node` is not `lowest`, `highest` or a list of ids: the tie breaker is disabled. Rule 3.
+    /// `auto_tie_breaker_node` is not `lowest`, `highest` or a list of ids: the tie breaker is
+    /// disabled. Rule 3.
     TieBreakerNodeUnreadable,
-    /// `two_node` was disabled because the cluster does not have exactly two nodes. Not in corosync; see
-    /// [`TwoNode::Strict`](super::TwoNode::Strict).
+    /// `two_node` was disabled because the cluster does not have exactly two nodes. Not in
+    /// corosync; see [`TwoNode::Strict`](super::TwoNode::Strict).
     TwoNodeOff {
         /// The number of configured nodes; without a nodelist, the expected votes.
         nodes: u32,
         /// True if `wait_for_all` stays on although `two_node` is off.
         waits_for_all: bool,
     },
-    /// `two_node` was disabled in favour of `auto_tie_breaker`; `wait_for_all` stays on if `two_node` enabled it. Rule 5.
+    /// `two_node` was disabled in favour of `auto_tie_breaker`; `wait_for_all` stays on if
+    /// `two_node` enabled it. Rule 5.
     TwoNodeOverridden,
-    /// `auto_tie_breaker` was disabled because the sum of votes is odd and `wait_for_all` is off. Rule 6.
+    /// `auto_tie_breaker` was disabled because the sum of votes is odd and `wait_for_all` is off.
+    /// Rule 6.
     TieBreakerOverridden {
         /// The sum of the nodelist's votes.
         sum: u32,
     },
-    /// The quorum threshold has eight bits, as in corosync, and wrapped around for this many votes, so a minority may be quorate.
-    /// Keep the sum of all votes below 510.
+    /// The quorum threshold has eight bits, as in corosync, and wrapped around for this many votes,
+    /// so a minority may be quorate. Keep the sum of all votes below 510.
     ThresholdWraps {
         /// The votes expected.
         expected: u32,
         /// The wrapped threshold.
         threshold: u8,
     },
-    /// A changed configuration has conflicting options. Those that cannot be applied are ignored until the next change.
+    /// A changed configuration has conflicting options. Those that cannot be applied are ignored
+    /// until the next change.
     Contradiction(Refusal),
     /// `last_man_standing` was permanently disabled because this node has more than one vote.
     LastManStandingOff {
@@ -182,7 +189,8 @@ impl Notice {
         }
     }
 
-    /// Returns the corosync.conf keys concerned, the most relevant first; empty if the notice is not about the configuration.
+    /// Returns the corosync.conf keys concerned, the most relevant first; empty if the notice is
+    /// not about the configuration.
     #[must_use]
     pub fn keys(&self) -> &'static [&'static str] {
         match self {

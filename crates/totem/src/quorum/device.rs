@@ -1,7 +1,7 @@
 //! Quorum device: a local program that adds its votes to this node's.
 //!
-//! The ring only sees its name, its votes and four node flags. A node counts the device's votes only for itself, while the device
-//! casts them.
+//! The ring only sees its name, its votes and four node flags. A node counts the device's votes
+//! only for itself, while the device casts them.
 
 use core::time::Duration;
 
@@ -20,9 +20,11 @@ pub(super) struct Device {
     pub(super) votes: u32,
     /// The cluster-wide name; empty before the first registration on any node.
     pub(super) name: DeviceName,
-    /// True if the configuration allows a device. A reload with conflicting options sets this to false.
+    /// True if the configuration allows a device. A reload with conflicting options sets this to
+    /// false.
     pub(super) can_operate: bool,
-    /// True if the device's vote alone makes a partition quorate; `None` until the device has set this.
+    /// True if the device's vote alone makes a partition quorate; `None` until the device has set
+    /// this.
     pub(super) master_wins: Option<bool>,
     /// True if corosync.conf has a device.
     pub(super) configured: bool,
@@ -87,13 +89,15 @@ impl Device {
 
 /// Calls from a local quorum device, as in libvotequorum.
 impl Votequorum {
-    /// Registers a device by name. Returns `Ok(true)` if it is already registered. After `Ok(false)`,
-    /// [`Output::DeviceRegistered`] follows once the whole ring has seen the registration.
+    /// Registers a device by name. Returns `Ok(true)` if it is already registered. After
+    /// `Ok(false)`, [`Output::DeviceRegistered`] follows once the whole ring has seen the
+    /// registration.
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::Access`] if the configuration allows no device, [`CallError::Exist`] if a device with another name is
-    /// registered, and [`CallError::TryAgain`] while another registration is in progress.
+    /// Returns [`CallError::Access`] if the configuration allows no device, [`CallError::Exist`] if
+    /// a device with another name is registered, and [`CallError::TryAgain`] while another
+    /// registration is in progress.
     pub fn register_device(&mut self, name: &DeviceName) -> Result<bool, CallError> {
         self.device_may_operate()?;
         if self.own_record().has(flag::DEVICE_REGISTERED) {
@@ -120,7 +124,8 @@ impl Votequorum {
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`] if it has another name.
+    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`]
+    /// if it has another name.
     pub fn unregister_device(&mut self, name: &DeviceName) -> Result<(), CallError> {
         self.named_device(name)?;
         (self.device.deadline, self.device.vote) = (None, None);
@@ -138,7 +143,8 @@ impl Votequorum {
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`] if its name isn't `old`.
+    /// Returns [`CallError::NotExist`] if no device is registered, and [`CallError::InvalidParam`]
+    /// if its name isn't `old`.
     pub fn update_device(&mut self, old: &DeviceName, new: &DeviceName) -> Result<(), CallError> {
         self.named_device(old)?;
         self.send(Message::QdeviceReconfigure {
@@ -148,12 +154,13 @@ impl Votequorum {
         Ok(())
     }
 
-    /// Records that the device is alive, with its vote for the ring it has seen. The next poll is due within `timeout`.
+    /// Records that the device is alive, with its vote for the ring it has seen. The next poll is
+    /// due within `timeout`.
     ///
     /// # Errors
     ///
-    /// Returns [`CallError::MessageError`] if `ring` isn't the current ring. Also fails if no device is allowed, or none of this name is
-    /// registered.
+    /// Returns [`CallError::MessageError`] if `ring` isn't the current ring. Also fails if no
+    /// device is allowed, or none of this name is registered.
     pub fn poll_device(
         &mut self,
         now: Instant,
@@ -235,7 +242,8 @@ impl Votequorum {
 
 /// Device handling on ring changes, messages and timeouts.
 impl Votequorum {
-    /// Gives the device `sync_timeout` to poll for a new ring. Returns true if the synchronisation has to wait for that poll.
+    /// Gives the device `sync_timeout` to poll for a new ring. Returns true if the synchronisation
+    /// has to wait for that poll.
     pub(super) fn device_sync_starts(&mut self, now: Instant) -> bool {
         let working = self
             .own_record()
@@ -331,7 +339,8 @@ mod tests {
         assert_eq!(votes.register_device(&name), Ok(true));
     }
 
-    /// Seen with corosync 3.1.7: a device may register on a node whose corosync.conf has none, with the default timeouts.
+    /// Seen with corosync 3.1.7: a device may register on a node whose corosync.conf has none, with
+    /// the default timeouts.
     #[test]
     fn unconfigured_device_uses_default_timeout() {
         let me = NodeId(1);

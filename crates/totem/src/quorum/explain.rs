@@ -1,4 +1,5 @@
-//! Explains to an operator why a partition is quorate or not, and what would change that. `ringwright status` prints the explanation.
+//! Explains to an operator why a partition is quorate or not, and what would change that.
+//! `ringwright status` prints the explanation.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -12,7 +13,8 @@ use crate::NodeId;
 pub enum Reason {
     /// No votes have been counted yet: the first ring is still forming.
     Undecided,
-    /// `wait_for_all`: not all votes have been present at once since startup or since quorum was lost.
+    /// `wait_for_all`: not all votes have been present at once since startup or since quorum was
+    /// lost.
     WaitForAll,
     /// The votes reach the threshold.
     Majority,
@@ -37,7 +39,8 @@ impl Reason {
     }
 }
 
-/// Explanation of why a partition is quorate or not. [`Display`](fmt::Display) prints it in plain English, one fact per line.
+/// Explanation of why a partition is quorate or not. [`Display`](fmt::Display) prints it in plain
+/// English, one fact per line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Explanation {
     /// True if the partition is quorate.

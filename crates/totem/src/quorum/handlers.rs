@@ -1,5 +1,5 @@
-//! Handles votequorum's messages when the ring delivers them. Every member, including the sender, processes the same messages in the same
-//! order, so all members count the same votes.
+//! Handles votequorum's messages when the ring delivers them. Every member, including the sender,
+//! processes the same messages in the same order, so all members count the same votes.
 
 use super::conflict::Notice;
 use super::node::{Node, NodeState, flag};
@@ -89,10 +89,12 @@ impl Votequorum {
         if info.node == self.me || sends(flag::FIRST) || known != Some(node) {
             self.recalculate(believe || leaving, leaving);
         }
-        // Use the stored flags, not those received: the recount may have just cleared our own quorum.
+        // Use the stored flags, not those received: the recount may have just cleared our own
+        // quorum.
         let node = self.nodes.get(&info.node).unwrap_or(&node);
         let free = node.has(flag::QUORATE) && !node.has(flag::WAITING);
-        // A quorate node has already seen all nodes, so this node need not wait for them any longer.
+        // A quorate node has already seen all nodes, so this node need not wait for them any
+        // longer.
         if self.settings.wait_for_all != 0 && free {
             // Takes effect at the next vote count.
             self.set_waiting(false);

@@ -1,5 +1,5 @@
-//! Read access to votequorum's state, in the shapes that corosync's clients expect: `votequorum_getinfo`, and the `runtime.votequorum` keys
-//! of cmap.
+//! Read access to votequorum's state, in the shapes that corosync's clients expect:
+//! `votequorum_getinfo`, and the `runtime.votequorum` keys of cmap.
 
 use super::node::{NodeState, flag};
 use super::{DEVICE, Votequorum};
@@ -30,7 +30,8 @@ pub mod info_flag {
     pub const DEVICE_MASTER_WINS: u32 = 512;
 }
 
-/// A node as seen by the answering node, as returned by `votequorum_getinfo` and printed by `corosync-quorumtool -s`.
+/// A node as seen by the answering node, as returned by `votequorum_getinfo` and printed by
+/// `corosync-quorumtool -s`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Info {
     /// The node asked about.
@@ -55,14 +56,16 @@ pub struct Info {
     pub device_name: DeviceName,
 }
 
-/// The state that corosync shows as `runtime.votequorum.*` in cmap. `None` means that the key does not exist.
+/// The state that corosync shows as `runtime.votequorum.*` in cmap. `None` means that the key does
+/// not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Runtime {
     /// `two_node`: the effective value of the option.
     pub two_node: u8,
     /// `ev_barrier`: the expected votes that were last configured or set.
     pub ev_barrier: u32,
-    /// `wait_for_all_status`: true while waiting for all nodes. Absent if this node has never waited.
+    /// `wait_for_all_status`: true while waiting for all nodes. Absent if this node has never
+    /// waited.
     pub wait_for_all_status: Option<bool>,
     /// `lowest_node_id` and `highest_node_id` of the last membership with a majority.
     pub lowest_and_highest: Option<(NodeId, NodeId)>,
@@ -98,8 +101,9 @@ impl Votequorum {
         })
     }
 
-    /// Returns true if quorum needs more than half of the given votes, both now and after any loss of nodes. The configuration alone
-    /// doesn't show this: an operator or another node's file may have changed the votes, and some options outlast a reload.
+    /// Returns true if quorum needs more than half of the given votes, both now and after any loss
+    /// of nodes. The configuration alone doesn't show this: an operator or another node's file may
+    /// have changed the votes, and some options outlast a reload.
     #[must_use]
     pub fn needs_majority_of(&self, votes: &[(NodeId, u32)]) -> bool {
         let all: u64 = votes.iter().map(|(_, votes)| u64::from(*votes)).sum();

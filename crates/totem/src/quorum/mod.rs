@@ -1,10 +1,11 @@
 //! votequorum: counts votes and decides which partition is quorate. Its options and results match
 //! corosync 3.1.7, but it has neither `allow_downscale` nor `expected_votes_tracking`.
 //!
-//! [`Votequorum`] is one node's service and does no I/O. The sync engine drives it through [`Votequorum::sync_init`],
-//! [`Votequorum::sync_process`] and [`Votequorum::sync_activate`]. Messages go to [`Votequorum::on_message`] and timeouts to
-//! [`Votequorum::on_timeout`]; outputs come from [`Votequorum::poll_output`]. "Member" always means a node in the current ring
-//! that has announced its votes, not one that is only in the nodelist.
+//! [`Votequorum`] is one node's service and does no I/O. The sync engine drives it through
+//! [`Votequorum::sync_init`], [`Votequorum::sync_process`] and [`Votequorum::sync_activate`].
+//! Messages go to [`Votequorum::on_message`] and timeouts to [`Votequorum::on_timeout`]; outputs
+//! come from [`Votequorum::poll_output`]. "Member" always means a node in the current ring that has
+//! announced its votes, not one that is only in the nodelist.
 //!
 //! | file | contents |
 //! |---|---|
@@ -82,7 +83,8 @@ pub enum Output {
 
 /// The votequorum service of one node.
 ///
-/// Drain [`Votequorum::poll_output`] after each call: every call adds a few entries, and the queue is unbounded.
+/// Drain [`Votequorum::poll_output`] after each call: every call adds a few entries, and the queue
+/// is unbounded.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -97,15 +99,18 @@ pub struct Votequorum {
     quorate: bool,
     /// The rule that decided `quorate`.
     reason: Reason,
-    /// The state of `wait_for_all`: true while this node waits for all nodes; `None` if it never has waited.
+    /// The state of `wait_for_all`: true while this node waits for all nodes; `None` if it never
+    /// has waited.
     waiting: Option<bool>,
-    /// The lowest and highest id of the last membership with enough votes. `auto_tie_breaker` uses them.
+    /// The lowest and highest id of the last membership with enough votes. `auto_tie_breaker` uses
+    /// them.
     extremes: Option<(NodeId, NodeId)>,
     /// The expected votes that were last configured or set. Only shown in cmap, as `ev_barrier`.
     barrier: u32,
     /// All known nodes, always including `me`.
     nodes: VecMap<NodeId, Node>,
-    /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their records stay, as in corosync.
+    /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their
+    /// records stay, as in corosync.
     removed: BTreeSet<NodeId>,
     /// This node's quorum device.
     device: Device,
@@ -195,8 +200,8 @@ impl Votequorum {
 
     /// Applies a changed configuration; options that are fixed at startup keep their value.
     ///
-    /// Returns notices about problems found. On contradictory options, votes and expected votes stay unchanged where they do in
-    /// corosync.
+    /// Returns notices about problems found. On contradictory options, votes and expected votes
+    /// stay unchanged where they do in corosync.
     pub fn reconfigure(&mut self, options: &Options) -> &[Notice] {
         let reload = self.reload.take();
         let before = *self.own_record();
@@ -221,7 +226,8 @@ impl Votequorum {
         .at_runtime();
         if let Some(own) = own {
             self.apply_votes(own);
-            // corosync applies its file at the moment of the reload, so a value set for all members since then is newer.
+            // corosync applies its file at the moment of the reload, so a value set for all members
+            // since then is newer.
             if let Some(Reload {
                 expected,
                 newer: Some(newer),
@@ -257,7 +263,8 @@ impl Votequorum {
         &self.notices
     }
 
-    /// A reload was requested on all members. [`Votequorum::reconfigure`] follows once this node has read its file.
+    /// A reload was requested on all members. [`Votequorum::reconfigure`] follows once this node
+    /// has read its file.
     pub fn on_reload(&mut self) {
         self.reload = Some(Reload {
             expected: self.own_record().expected,
@@ -289,8 +296,8 @@ impl Votequorum {
         }
     }
 
-    /// Returns true if this partition was quorate at the last count. During synchronisation this may differ from the published
-    /// state.
+    /// Returns true if this partition was quorate at the last count. During synchronisation this
+    /// may differ from the published state.
     pub fn is_quorate(&self) -> bool {
         self.quorate
     }
@@ -315,7 +322,8 @@ impl Votequorum {
         self.recalculate(true, false);
     }
 
-    /// Applies this node's configured votes and expected votes, which is the last step of reading the options.
+    /// Applies this node's configured votes and expected votes, which is the last step of reading
+    /// the options.
     fn apply_votes(&mut self, own: OwnVotes) {
         let us = self.us_mut();
         us.votes = own.votes;

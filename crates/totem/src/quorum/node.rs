@@ -1,5 +1,5 @@
-//! The record that votequorum keeps for each node: its votes, its expected votes and its flags. Nodes exchange these records in NODEINFO
-//! messages.
+//! The record that votequorum keeps for each node: its votes, its expected votes and its flags.
+//! Nodes exchange these records in NODEINFO messages.
 
 /// Flags of a NODEINFO message and of a node's record.
 ///

@@ -1,4 +1,5 @@
-//! The quorum options of corosync.conf, as plain data. The crate `ringwright-conf` fills them in, and the module `rules` checks them.
+//! The quorum options of corosync.conf, as plain data. The crate `ringwright-conf` fills them in,
+//! and the module `rules` checks them.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -12,7 +13,8 @@ use crate::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Options {
-    /// `nodelist.node`: ids with their `quorum_votes` (1 when the key is absent). Empty without a nodelist.
+    /// `nodelist.node`: ids with their `quorum_votes` (1 when the key is absent). Empty without a
+    /// nodelist.
     pub nodes: Vec<(NodeId, u32)>,
     /// `quorum.expected_votes`; 0 if not set. Overrides the sum of the nodelist's votes.
     pub expected_votes: u32,
@@ -24,9 +26,11 @@ pub struct Options {
     pub two_node_semantics: TwoNode,
     /// `quorum.wait_for_all`; defaults to the value of `two_node`.
     pub wait_for_all: Option<u8>,
-    /// `quorum.auto_tie_breaker`: with exactly half of the votes, the partition with the tie breaker node is quorate.
+    /// `quorum.auto_tie_breaker`: with exactly half of the votes, the partition with the tie
+    /// breaker node is quorate.
     pub auto_tie_breaker: u8,
-    /// `quorum.auto_tie_breaker_node`: `lowest` (the default), `highest`, or ids separated by spaces.
+    /// `quorum.auto_tie_breaker_node`: `lowest` (the default), `highest`, or ids separated by
+    /// spaces.
     pub auto_tie_breaker_node: Option<String>,
     /// `quorum.last_man_standing`: expected votes shrink after each window in a quorate partition.
     pub last_man_standing: u8,
@@ -63,7 +67,8 @@ pub struct DeviceOptions {
     pub votes: Option<u32>,
     /// `timeout`: maximum time between two polls in milliseconds, default 10000.
     pub timeout: Option<u32>,
-    /// `sync_timeout`: maximum time until the first poll after a ring change in milliseconds, default 30000.
+    /// `sync_timeout`: maximum time until the first poll after a ring change in milliseconds,
+    /// default 30000.
     pub sync_timeout: Option<u32>,
     /// `net.algorithm`, default `ffsplit`.
     #[cfg_attr(feature = "snapshot", serde(default))]
@@ -104,16 +109,17 @@ impl DeviceOptions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub enum TwoNode {
-    /// As documented in votequorum(5): only in a cluster of exactly two nodes, that is a nodelist of two, or no nodelist and
-    /// `expected_votes: 2`, and no third node seen that a reload hasn't removed since. Otherwise `two_node` is disabled.
+    /// As documented in votequorum(5): only in a cluster of exactly two nodes, that is a nodelist
+    /// of two, or no nodelist and `expected_votes: 2`, and no third node seen that a reload hasn't
+    /// removed since. Otherwise `two_node` is disabled.
     ///
-    /// The `wait_for_all` that `two_node` implies is then dropped too, if three or more nodes are listed and only a majority of their
-    /// votes can be quorate. It stays on with `last_man_standing`, `auto_tie_breaker` or lowered
-    /// `expected_votes`.
+    /// The `wait_for_all` that `two_node` implies is then dropped too, if three or more nodes are
+    /// listed and only a majority of their votes can be quorate. It stays on with
+    /// `last_man_standing`, `auto_tie_breaker` or lowered `expected_votes`.
     #[default]
     Strict,
-    /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three can split into two or three
-    /// quorate partitions. For replays and comparison.
+    /// As implemented in corosync 3.1.7: in any partition of at most two nodes. A cluster of three
+    /// can split into two or three quorate partitions. For replays and comparison.
     Corosync,
 }
 

@@ -1,7 +1,9 @@
-//! Evaluates the options in order: conflicts, overridden options, and the resulting votes and expected votes.
+//! Evaluates the options in order: conflicts, overridden options, and the resulting votes and
+//! expected votes.
 //!
-//! Source: the configuration checks of corosync 3.1.7's votequorum, rules 1 to 18. Numbers in comments are those of
-//! [`Refusal::rule`]. Rules 9 and 14 are about `allow_downscale` and `expected_votes_tracking`.
+//! Source: the configuration checks of corosync 3.1.7's votequorum, rules 1 to 18. Numbers in
+//! comments are those of [`Refusal::rule`]. Rules 9 and 14 are about `allow_downscale` and
+//! `expected_votes_tracking`.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -147,8 +149,8 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Evaluates the options at runtime. Conflicts become notices and, from rule 2 on, disable the device. `None` leaves the
-    /// votes unchanged.
+    /// Evaluates the options at runtime. Conflicts become notices and, from rule 2 on, disable the
+    /// device. `None` leaves the votes unchanged.
     pub(super) fn at_runtime(mut self) -> Option<OwnVotes> {
         self.settings.tie_breaker = self.settings.tie_breaker_initial.clone();
         let mut contradictions = Vec::new();
@@ -165,8 +167,8 @@ impl Evaluation<'_> {
         own
     }
 
-    /// Applies the rules in corosync's order, and calls `refuse` for each conflict. Returns `None` after a conflict that leaves no votes to
-    /// compute.
+    /// Applies the rules in corosync's order, and calls `refuse` for each conflict. Returns `None`
+    /// after a conflict that leaves no votes to compute.
     fn read(&mut self, refuse: &mut dyn FnMut(Refusal)) -> Option<OwnVotes> {
         let options = self.options;
         let nodelist = Nodelist::new(self.me, options);
@@ -206,15 +208,17 @@ impl Evaluation<'_> {
         Some(self.votes(nodelist.as_ref()))
     }
 
-    /// Switches `two_node` off unless exactly two nodes are configured. corosync has no such check; see [`TwoNode::Strict`].
+    /// Switches `two_node` off unless exactly two nodes are configured. corosync has no such check;
+    /// see [`TwoNode::Strict`].
     fn restrict_two_node(&mut self, nodelist: Option<&Nodelist>) {
         let nodes = nodelist.map_or(self.options.expected_votes, |list| list.count);
         let strict = self.settings.two_node_semantics == TwoNode::Strict;
         if strict && self.settings.two_node != 0 && nodes != 2 {
             self.settings.two_node = 0;
-            // Two majorities always share a node, so a plain majority has no reason to wait for the other nodes. If other options
-            // can make a minority quorate, the wait may be all that keeps two sides apart after a restart, so it stays. With a tie
-            // breaker, corosync keeps the wait as well, and rule 6 depends on it.
+            // Two majorities always share a node, so a plain majority has no reason to wait for the
+            // other nodes. If other options can make a minority quorate, the wait may be all that
+            // keeps two sides apart after a restart, so it stays. With a tie breaker, corosync
+            // keeps the wait as well, and rule 6 depends on it.
             let expected = self.options.expected_votes;
             let is_wait_needless = self.settings.wait_for_all_auto
                 && self.options.nodes.len() > 2

@@ -1,4 +1,5 @@
-//! Service synchronisation: every member announces itself to the new ring, then every member decides.
+//! Service synchronisation: every member announces itself to the new ring, then every member
+//! decides.
 
 use super::conflict::Notice;
 use super::explain::Reason;
@@ -18,8 +19,8 @@ pub(super) struct Sync {
 }
 
 impl Votequorum {
-    /// Starts synchronisation for a new ring, as soon as its regular configuration is delivered, even during another
-    /// synchronisation. `members` must be ascending.
+    /// Starts synchronisation for a new ring, as soon as its regular configuration is delivered,
+    /// even during another synchronisation. `members` must be ascending.
     pub fn sync_init(&mut self, now: Instant, members: &[NodeId], ring: RingId) {
         if members.len() > 1 {
             self.us_mut().set(flag::FIRST, false);
@@ -67,7 +68,8 @@ impl Votequorum {
         !(waits && self.own_record().has(flag::DEVICE_REGISTERED))
     }
 
-    /// Decides whether the ring is quorate once all members are done, and publishes the result even if it is unchanged.
+    /// Decides whether the ring is quorate once all members are done, and publishes the result even
+    /// if it is unchanged.
     pub fn sync_activate(&mut self) {
         self.recalculate(false, false);
         self.publish();
@@ -81,9 +83,9 @@ impl Votequorum {
         }
     }
 
-    /// Returns true if a new ring of `count` members starts the `last_man_standing` window. `left` is true if it has lost a member. Like
-    /// corosync, this compares a number of members with a number of votes, and looks at the lowest node id whichever tie breaker is
-    /// configured.
+    /// Returns true if a new ring of `count` members starts the `last_man_standing` window. `left`
+    /// is true if it has lost a member. Like corosync, this compares a number of members with a
+    /// number of votes, and looks at the lowest node id whichever tie breaker is configured.
     fn shrinks_after(&self, count: usize, left: bool) -> bool {
         let quorum = usize::from(self.quorum);
         let lowest = self

@@ -1,7 +1,7 @@
 //! Vote counting, the quorum threshold and the decision.
 //!
-//! As in corosync 3.1.7, divisions truncate, sums wrap at 32 bits and the stored threshold at 8. Absurd values from a peer give
-//! the same result, and never a panic.
+//! As in corosync 3.1.7, divisions truncate, sums wrap at 32 bits and the stored threshold at 8.
+//! Absurd values from a peer give the same result, and never a panic.
 
 use super::explain::Reason;
 use super::node::flag;
@@ -57,7 +57,8 @@ impl Votequorum {
         tally
     }
 
-    /// Returns the votes that a partition with this tally needs. `expected`, unless 0, overrides the members' expected votes.
+    /// Returns the votes that a partition with this tally needs. `expected`, unless 0, overrides
+    /// the members' expected votes.
     pub(super) fn threshold(&self, tally: &Tally, allow_decrease: bool, expected: u32) -> u32 {
         if self.two_node_applies(tally.voters) {
             return 1;
@@ -84,7 +85,8 @@ impl Votequorum {
         self.settings.two_node != 0 && voters <= 2 && known
     }
 
-    /// Recounts the votes and decides. With `by_nodes`, the members' expected votes are set to the number of members.
+    /// Recounts the votes and decides. With `by_nodes`, the members' expected votes are set to the
+    /// number of members.
     pub(super) fn recalculate(&mut self, allow_decrease: bool, by_nodes: bool) {
         let device = u32::from(self.device.votes != 0);
         let votes = self.members().fold(self.device.votes, |sum, (_, node)| {
@@ -114,7 +116,8 @@ impl Votequorum {
         }
     }
 
-    /// Decides whether this partition is quorate, and reports a change unless a synchronisation is going to.
+    /// Decides whether this partition is quorate, and reports a change unless a synchronisation is
+    /// going to.
     fn decide(&mut self, tally: &Tally) {
         if self.settings.wait_for_all != 0 && self.waiting == Some(true) {
             if tally.votes != self.own_record().expected {
@@ -157,8 +160,8 @@ impl Votequorum {
         }
     }
 
-    /// Returns true if we win a tie: exactly half of the votes, including the tie breaker node, without losing too many nodes at
-    /// once.
+    /// Returns true if we win a tie: exactly half of the votes, including the tie breaker node,
+    /// without losing too many nodes at once.
     fn wins_tie(&self, tally: &Tally) -> bool {
         self.settings.tie_breaker.is_on()
             && tally.votes == self.own_record().expected / 2

@@ -1,4 +1,5 @@
-//! The option `auto_tie_breaker`: when a cluster splits into two halves with equal votes, the half with the tie breaker node stays quorate.
+//! The option `auto_tie_breaker`: when a cluster splits into two halves with equal votes, the half
+//! with the tie breaker node stays quorate.
 
 use alloc::vec::Vec;
 
@@ -15,15 +16,17 @@ pub enum TieBreaker {
     Lowest,
     /// The node with the highest id in the last membership that had a majority (`atb_type` 2).
     Highest,
-    /// The first of these nodes that is present, unless an earlier node of the list was in the previous ring (`atb_type` 3).
+    /// The first of these nodes that is present, unless an earlier node of the list was in the
+    /// previous ring (`atb_type` 3).
     List(Vec<NodeId>),
 }
 
 impl TieBreaker {
-    /// Parses `auto_tie_breaker_node`. Returns `None` if the text is neither `lowest` nor `highest` and does not start with an
-    /// id.
+    /// Parses `auto_tie_breaker_node`. Returns `None` if the text is neither `lowest` nor `highest`
+    /// and does not start with an id.
     ///
-    /// As in corosync, a list ends at the first item that is not a positive number, so `2,3` means node 2 only.
+    /// As in corosync, a list ends at the first item that is not a positive number, so `2,3` means
+    /// node 2 only.
     pub(super) fn parse(text: &str) -> Option<Self> {
         match text {
             "lowest" => Some(Self::Lowest),
@@ -50,7 +53,8 @@ impl TieBreaker {
     }
 }
 
-/// Parses the integers at the start of `text` like C's `strtol`, up to the first that is missing or zero.
+/// Parses the integers at the start of `text` like C's `strtol`, up to the first that is missing or
+/// zero.
 fn parse_ids(mut text: &str) -> Vec<NodeId> {
     let mut ids = Vec::new();
     loop {
@@ -85,8 +89,8 @@ pub(super) fn lowest_and_highest(
     })
 }
 
-/// Returns true if the ring `now` has the tie breaker node of `list`: it has a listed node, and no node that is earlier in the list was in
-/// the previous ring, `before`.
+/// Returns true if the ring `now` has the tie breaker node of `list`: it has a listed node, and no
+/// node that is earlier in the list was in the previous ring, `before`.
 pub(super) fn list_wins(list: &[NodeId], now: &[NodeId], before: &[NodeId]) -> bool {
     list.iter()
         .position(|id| now.contains(id))

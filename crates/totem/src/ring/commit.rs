@@ -1,7 +1,8 @@
 //! The commit phase, between gather and recovery.
 //!
-//! Once all candidates agree, the representative (the lowest node id) sends a commit token round the new ring. In its first rotation, each
-//! member writes into it which messages of its old ring it has. When the token comes by again, the member enters recovery.
+//! Once all candidates agree, the representative (the lowest node id) sends a commit token round
+//! the new ring. In its first rotation, each member writes into it which messages of its old ring
+//! it has. When the token comes by again, the member enters recovery.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -69,8 +70,8 @@ pub(super) struct Commit {
 }
 
 impl Commit {
-    /// Fills in this node's entry and forwards the commit token. Returns `None` if it is not this node's turn, or if the ring's sequence
-    /// number isn't stored yet.
+    /// Fills in this node's entry and forwards the commit token. Returns `None` if it is not this
+    /// node's turn, or if the ring's sequence number isn't stored yet.
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit) -> Option<Phase> {
         let members: Vec<_> = token.members.iter().map(|&(node, _)| node).collect();
         if members.get(token.memb_index) != Some(&cx.me) {
@@ -89,7 +90,8 @@ impl Commit {
         cx.observe(Observation::Commit);
         cx.ring_id = token.ring_id;
         cx.ring_seq_high = cx.ring_seq_high.max(token.ring_id.seq);
-        // A ring id must never be used twice, so its sequence number is on disk before the token leaves.
+        // A ring id must never be used twice, so its sequence number is on disk before the token
+        // leaves.
         if cx.preallocation.is_none() {
             cx.output(Output::Store(token.ring_id.seq));
         }
@@ -113,8 +115,8 @@ impl Commit {
         Some(Phase::Recovery(Recovery::enter(cx, token, hop)))
     }
 
-    /// Returns to the gather phase if a JOIN shows that this ring won't be completed: its sender has filled in the commit token and is
-    /// gathering again, or is going to drop the token.
+    /// Returns to the gather phase if a JOIN shows that this ring won't be completed: its sender
+    /// has filled in the commit token and is gathering again, or is going to drop the token.
     pub(super) fn on_join(&self, cx: &mut Context, join: &Join) -> Option<Phase> {
         let is_over = aborts_forming_ring(cx, &self.members, join)
             || cx.ask(|rules, view| rules.is_interrupted_by(view, join));
@@ -129,13 +131,14 @@ impl Commit {
     }
 }
 
-/// Returns true if a JOIN comes from a member that has seen the commit token and has then given up the ring.
+/// Returns true if a JOIN comes from a member that has seen the commit token and has then given up
+/// the ring.
 pub(super) fn aborts_forming_ring(cx: &Context, members: &[NodeId], join: &Join) -> bool {
     members.contains(&join.system_from) && join.ring_seq >= cx.ring_id.seq
 }
 
-/// Returns true if our entry in the commit token matches our state. An entry from before a restart would make the other nodes treat us as a
-/// member of the ring that we were on then.
+/// Returns true if our entry in the commit token matches our state. An entry from before a restart
+/// would make the other nodes treat us as a member of the ring that we were on then.
 fn has_our_current_entry(cx: &Context, token: &wire::Commit) -> bool {
     let installed = &cx.installed;
     let mut entries = token.members.iter();
@@ -147,8 +150,8 @@ fn has_our_current_entry(cx: &Context, token: &wire::Commit) -> bool {
     })
 }
 
-/// Fills in our entry with the state of the installed ring. Marks members of that ring that lack messages, so that these are
-/// resent.
+/// Fills in our entry with the state of the installed ring. Marks members of that ring that lack
+/// messages, so that these are resent.
 fn fill_entry(cx: &Context, token: &mut wire::Commit) {
     let installed = &cx.installed;
     let index = token.memb_index;

@@ -1,4 +1,5 @@
-//! The configuration with which a [`Ring`](super::Ring) starts. The engine builds it from its own, larger configuration.
+//! The configuration with which a [`Ring`](super::Ring) starts. The engine builds it from its own,
+//! larger configuration.
 
 use alloc::vec::Vec;
 
@@ -20,7 +21,8 @@ pub struct RingConfig {
 }
 
 impl RingConfig {
-    /// Creates node `me`'s configuration. `nodes` is the whole nodelist; frames from other nodes are counted and dropped.
+    /// Creates node `me`'s configuration. `nodes` is the whole nodelist; frames from other nodes
+    /// are counted and dropped.
     #[must_use]
     pub fn new(me: NodeId, nodes: Vec<NodeId>) -> Self {
         let timing = Timing::new(nodes.len());
@@ -32,8 +34,8 @@ impl RingConfig {
         }
     }
 
-    /// Sets whether ring sequence numbers are stored ahead of time, through [`Output::Preallocate`](super::Output::Preallocate). Default:
-    /// no.
+    /// Sets whether ring sequence numbers are stored ahead of time, through
+    /// [`Output::Preallocate`](super::Output::Preallocate). Default: no.
     #[must_use]
     pub fn with_preallocation(mut self, preallocates: bool) -> Self {
         self.preallocates = preallocates;

@@ -1,7 +1,8 @@
-//! The [`Context`]: the state that all four phases of the ring share, and the helpers with which they send frames, set timers and consult
-//! the failure detector.
+//! The [`Context`]: the state that all four phases of the ring share, and the helpers with which
+//! they send frames, set timers and consult the failure detector.
 //!
-//! Each phase's handlers get the context as `cx`. What only one phase needs is in that phase's own struct.
+//! Each phase's handlers get the context as `cx`. What only one phase needs is in that phase's own
+//! struct.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -39,7 +40,8 @@ pub(super) struct InstalledRing {
     pub(super) window: Window,
     /// The sequence number of the last message that was delivered.
     pub(super) delivered: Seq,
-    /// True if all members have agreed to use ringwright's extensions of Totem, such as the sender lease.
+    /// True if all members have agreed to use ringwright's extensions of Totem, such as the sender
+    /// lease.
     pub(super) uses_extensions: bool,
 }
 /// What this node's next JOIN depends on, besides the two lists.
@@ -48,8 +50,9 @@ pub(super) struct InstalledRing {
 pub(super) struct Joins {
     /// When this node last sent a JOIN to all nodes.
     pub(super) last_to_all: Instant,
-    /// The ring sequence number at the start of the gather phase, which each JOIN carries. JOINs are still repeated in the commit phase,
-    /// and the new ring's number in them would tell the other nodes that this node has abandoned the commit token.
+    /// The ring sequence number at the start of the gather phase, which each JOIN carries. JOINs
+    /// are still repeated in the commit phase, and the new ring's number in them would tell the
+    /// other nodes that this node has abandoned the commit token.
     pub(super) ring_seq: u64,
 }
 
@@ -61,14 +64,15 @@ pub(super) struct Context {
     pub(super) me: NodeId,
     /// The nodelist, ascending.
     pub(super) nodes: Vec<NodeId>,
-    /// Nodes removed from the nodelist. They are ignored, but other nodes may still list them, and their messages on a shared ring
-    /// are valid.
+    /// Nodes removed from the nodelist. They are ignored, but other nodes may still list them, and
+    /// their messages on a shared ring are valid.
     former: Vec<NodeId>,
     /// The timers as they apply in the present mode.
     pub(super) timing: Timing,
     /// The failure detector, with all that is known about the other nodes.
     pub(super) detector: Detector,
-    /// The ring sequence numbers that are stored ahead of time; `None` if each number is stored when it is needed.
+    /// The ring sequence numbers that are stored ahead of time; `None` if each number is stored
+    /// when it is needed.
     pub(super) preallocation: Option<Preallocation>,
     /// The time of the input that is being handled.
     pub(super) now: Instant,
@@ -106,8 +110,8 @@ pub(super) struct Context {
     pub(super) bytes_since_visit: usize,
     /// Number of messages multicast since startup.
     sent: i32,
-    /// The longest time for which messages may delay other datagrams without endangering the members' leases; `None` if there are no
-    /// leases.
+    /// The longest time for which messages may delay other datagrams without endangering the
+    /// members' leases; `None` if there are no leases.
     pub(super) queueing_max: Option<Duration>,
     /// The source of the delays that `send_join` asks for, and of a new ring sequence.
     pub(super) random: Random,
@@ -199,7 +203,8 @@ impl Context {
     /// Returns true if the ring sequence of a JOIN is plausible for its sender.
     pub(super) fn is_plausible(&mut self, join: &Join) -> bool {
         let said = (join.system_from, join.ring_seq);
-        // Within this time, a node that really is on our ring would have contradicted a forged JOIN by forwarding the token.
+        // Within this time, a node that really is on our ring would have contradicted a forged JOIN
+        // by forwarding the token.
         let suspect_timeout = self.timing.token_retransmit + self.timing.join * 4;
         self.claims
             .accept(self.ring_id.seq, said, self.now, suspect_timeout)
@@ -344,7 +349,8 @@ impl Context {
 
     /// Sends a JOIN with this node's present lists.
     pub(super) fn send_current_join(&mut self, to: Target) {
-        // A node whose disk is stuck can't take part in the next ring. It falls silent, so that the other nodes go on without it.
+        // A node whose disk is stuck can't take part in the next ring. It falls silent, so that the
+        // other nodes go on without it.
         if self.is_disk_stuck(self.timing.consensus) {
             return;
         }
@@ -355,7 +361,8 @@ impl Context {
         self.send_join(to, self.me, &proc, &failed);
     }
 
-    /// Multicasts the next packet, if there is one, as message `seq` of the current ring. Returns it in the form to be stored.
+    /// Multicasts the next packet, if there is one, as message `seq` of the current ring. Returns
+    /// it in the form to be stored.
     pub(super) fn multicast_message(
         &mut self,
         seq: Seq,
@@ -382,11 +389,12 @@ impl Context {
         Some(stored_form(&mcast, &datagram))
     }
 
-    /// Moves the token, which is the last output, in front of the last `count` messages of this visit, so that the next node can begin
-    /// earlier.
+    /// Moves the token, which is the last output, in front of the last `count` messages of this
+    /// visit, so that the next node can begin earlier.
     ///
-    /// No node mistakes those messages for lost, because it only requests a message at the fifth visit after the token has announced it.
-    /// Source: Babay and Amir, "Fast Total Ordering for Modern Data Centers".
+    /// No node mistakes those messages for lost, because it only requests a message at the fifth
+    /// visit after the token has announced it. Source: Babay and Amir, "Fast Total Ordering for
+    /// Modern Data Centers".
     pub(super) fn send_token_early(&mut self, count: u32) {
         let is_token = |output: &Output| {
             matches!(
@@ -435,7 +443,8 @@ impl Context {
 
     /// Records the time of an input, and measures how late this process is for its timers.
     pub(super) fn on_wakeup(&mut self, now: Instant) {
-        // An earlier input may have found the same timer overdue, and that lateness must not be counted twice.
+        // An earlier input may have found the same timer overdue, and that lateness must not be
+        // counted twice.
         let lateness = self
             .timers
             .next()
@@ -465,8 +474,8 @@ impl Context {
         self.consult(question).0
     }
 
-    /// Calls the detector with a view of the ring, and carries out its verdicts. Only the phases can begin a gather phase, so that
-    /// verdict is returned.
+    /// Calls the detector with a view of the ring, and carries out its verdicts. Only the phases
+    /// can begin a gather phase, so that verdict is returned.
     fn consult<R>(
         &mut self,
         call: impl FnOnce(&mut dyn Rules, &mut View<'_>) -> R,
@@ -506,7 +515,8 @@ impl Context {
         (result, gather)
     }
 
-    /// Sends a frame to all other nodes. Nodes of other rings react to it by merging with this ring.
+    /// Sends a frame to all other nodes. Nodes of other rings react to it by merging with this
+    /// ring.
     ///
     /// A node that receives nothing couldn't complete such a merge. It sends a hold cancel instead,
     /// which disturbs no ring.
@@ -547,13 +557,15 @@ impl Context {
         }
     }
 
-    /// Starts the token timeout. `rest` is how long the representative may hold the token on its way.
+    /// Starts the token timeout. `rest` is how long the representative may hold the token on its
+    /// way.
     pub(super) fn await_token(&mut self, rest: Duration) {
         let timeout = self.deadlines().token_timeout() + rest;
         self.start(Timer::TokenLoss, timeout.min(self.timing.token));
     }
 
-    /// Recomputes the mode of failure detection from the members and the candidates for the next ring, and reports a change.
+    /// Recomputes the mode of failure detection from the members and the candidates for the next
+    /// ring, and reports a change.
     pub(super) fn review_mode(&mut self) {
         let mut nodes = Vec::from([self.me]);
         nodes.extend(self.installed.members.iter().chain(self.lists.join_list()));
@@ -567,7 +579,8 @@ impl Context {
                 self.start(Timer::TokenLoss, self.timing.token);
             }
         }
-        // A change is only reported if the mode or its cause differs, not if another node has the same cause.
+        // A change is only reported if the mode or its cause differs, not if another node has the
+        // same cause.
         let without_node = |mode| match mode {
             Mode::Fast => None,
             Mode::FastDespite(_, cause) => Some((false, cause)),

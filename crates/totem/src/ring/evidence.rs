@@ -1,7 +1,7 @@
 //! What the token's visits prove about the other members.
 //!
-//! If the token has visited this node twice, every member was alive and on this ring in between. The resource manager renews its leases
-//! from that evidence.
+//! If the token has visited this node twice, every member was alive and on this ring in between.
+//! The resource manager renews its leases from that evidence.
 
 use core::time::Duration;
 
@@ -14,8 +14,8 @@ use crate::{Instant, RingId};
 pub(super) struct Evidence {
     /// The last token visits, on any ring.
     pub(super) visits: Option<Visits>,
-    /// A time, and the last message that this node had delivered by then. Once all members have that message, the time becomes
-    /// [`Visits::all_received_before`].
+    /// A time, and the last message that this node had delivered by then. Once all members have
+    /// that message, the time becomes [`Visits::all_received_before`].
     unconfirmed_delivery: Option<(Instant, Seq)>,
 }
 
@@ -34,7 +34,8 @@ impl Evidence {
         }
     }
 
-    /// Records that all members have the messages up to `safe`, and that this node has delivered the messages up to `delivered`.
+    /// Records that all members have the messages up to `safe`, and that this node has delivered
+    /// the messages up to `delivered`.
     pub(super) fn note_spread(&mut self, now: Instant, safe: Seq, delivered: Seq) {
         let spread = self
             .unconfirmed_delivery
@@ -48,7 +49,8 @@ impl Evidence {
 
 /// The token's last two visits to this node on one ring.
 ///
-/// Between two visits the token passed through every member, so all of them were still participating at `previous`.
+/// Between two visits the token passed through every member, so all of them were still
+/// participating at `previous`.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -59,7 +61,8 @@ pub struct Visits {
     pub accepted: Instant,
     /// When the token before that was accepted; `None` at the first visit.
     pub previous: Option<Instant>,
-    /// All members have the messages that this node delivered before this time; `None` if that isn't known yet.
+    /// All members have the messages that this node delivered before this time; `None` if that
+    /// isn't known yet.
     pub all_received_before: Option<Instant>,
 }
 
@@ -72,6 +75,7 @@ pub struct Conditions {
     pub is_patient: bool,
     /// True if a member runs corosync.
     pub has_corosync: bool,
-    /// How long an answer from any member may take, judging by recent rotations and this process's own lateness, except a single pause.
+    /// How long an answer from any member may take, judging by recent rotations and this process's
+    /// own lateness, except a single pause.
     pub delay: Duration,
 }

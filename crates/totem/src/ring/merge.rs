@@ -1,7 +1,7 @@
 //! Decides when a frame from outside the ring starts a merge.
 //!
-//! Two rings that can reach each other again notice it by each other's messages, or by the merge detection frames of an idle ring. Both
-//! then enter the gather phase.
+//! Two rings that can reach each other again notice it by each other's messages, or by the merge
+//! detection frames of an idle ring. Both then enter the gather phase.
 
 use super::sequence::{LEAP_MAX, RING_SEQ_MAX};
 use super::{Phase, Ring};
@@ -23,8 +23,9 @@ impl Ring {
         }
     }
 
-    /// Returns true if a merge with `node`, whose ring has the sequence number `seq`, has to wait until this node has stored a higher
-    /// number. The present ring goes on meanwhile. A number that isn't plausible yet is left to the check of that node's JOINs.
+    /// Returns true if a merge with `node`, whose ring has the sequence number `seq`, has to wait
+    /// until this node has stored a higher number. The present ring goes on meanwhile. A number
+    /// that isn't plausible yet is left to the check of that node's JOINs.
     pub(super) fn waits_for_disk(&mut self, node: NodeId, seq: u64) -> bool {
         let is_outside_ring =
             matches!(self.phase, Phase::Operational(_)) && !self.cx.lists.is_in_join_list(node);
@@ -37,8 +38,9 @@ impl Ring {
         is_outside_ring && is_plausible && !self.cx.is_preallocated_for(node, seq)
     }
 
-    /// Handles a frame from a node on another ring: adds the node to the join list, and starts a gather phase. `operational` and
-    /// `gathering` are the reasons to report, depending on the present phase.
+    /// Handles a frame from a node on another ring: adds the node to the join list, and starts a
+    /// gather phase. `operational` and `gathering` are the reasons to report, depending on the
+    /// present phase.
     pub(super) fn on_foreign(
         &mut self,
         (from, seq): (NodeId, u64),

@@ -9,9 +9,9 @@
 //!        └────token loss, JOIN┴───────────┘
 //! ```
 //!
-//! Each phase has its own file and state. [`Ring`] processes inputs and queues [`Output`]s; its own multicasts are looped back
-//! internally. Source: Amir et al., "The Totem single-ring ordering and membership protocol", with corosync's additions (token
-//! hold, LEAVE, the failed-to-receive rule).
+//! Each phase has its own file and state. [`Ring`] processes inputs and queues [`Output`]s; its own
+//! multicasts are looped back internally. Source: Amir et al., "The Totem single-ring ordering and
+//! membership protocol", with corosync's additions (token hold, LEAVE, the failed-to-receive rule).
 
 mod circulation;
 mod commit;
@@ -66,7 +66,8 @@ pub use stats::{Average, Stats};
 use timers::Timer;
 use timing::Timing;
 
-/// Maximum number of loopback datagrams processed per input; the rest wait for a timeout that is due immediately.
+/// Maximum number of loopback datagrams processed per input; the rest wait for a timeout that is
+/// due immediately.
 const LOOPBACK_BATCH: usize = 256;
 
 /// An action requested by the ring, to be carried out in order.
@@ -75,7 +76,8 @@ const LOOPBACK_BATCH: usize = 256;
 pub enum Output {
     /// Persist this ring sequence number before carrying out any later output.
     Store(u64),
-    /// Persist this ring sequence number in the background, and then call [`Ring::handle_preallocated`].
+    /// Persist this ring sequence number in the background, and then call
+    /// [`Ring::handle_preallocated`].
     Preallocate(u64),
     /// Send a datagram.
     Transmit {
@@ -91,7 +93,8 @@ pub enum Output {
         /// The packet.
         packet: Bytes,
     },
-    /// Members that moved from the old ring together. Messages until the regular configuration come only from them.
+    /// Members that moved from the old ring together. Messages until the regular configuration come
+    /// only from them.
     Transitional(Configuration),
     /// A new ring is installed.
     Regular(Configuration),
@@ -109,7 +112,8 @@ pub trait Source {
     fn backlog(&self) -> u32;
     /// Returns the maximum size of the next packet, or `None` if there is none.
     fn next_packet_max(&self) -> Option<usize>;
-    /// Writes the next packet, if there is one. The packet carries at most `max` bytes of messages, unless a message can't be split.
+    /// Writes the next packet, if there is one. The packet carries at most `max` bytes of messages,
+    /// unless a message can't be split.
     fn write_next(&mut self, w: &mut Writer, max: usize);
 }
 
@@ -123,7 +127,8 @@ pub struct Ring {
     phase: Phase,
 }
 
-/// The four phases of Totem's membership protocol. A handler that returns a phase makes the ring enter it.
+/// The four phases of Totem's membership protocol. A handler that returns a phase makes the ring
+/// enter it.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 enum Phase {
@@ -140,8 +145,8 @@ enum Phase {
 impl Ring {
     /// Starts the protocol. The outputs include the first JOIN.
     ///
-    /// `stored_seq` is the last persisted ring sequence, 0 for none; values above [`RING_SEQ_MAX`] count as none. `seed` is the
-    /// only source of randomness, mostly for the `send_join` delay.
+    /// `stored_seq` is the last persisted ring sequence, 0 for none; values above [`RING_SEQ_MAX`]
+    /// count as none. `seed` is the only source of randomness, mostly for the `send_join` delay.
     #[must_use]
     pub fn new(config: RingConfig, stored_seq: u64, seed: u64, now: Instant) -> Self {
         let mut cx = Context::new(config, stored_seq, seed, now);
@@ -185,7 +190,8 @@ impl Ring {
     pub fn handle_preallocated(&mut self, now: Instant, seq: u64, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         let caller = self.cx.on_preallocated(seq);
-        // The commit token, or the merge with a node from another ring, may have been waiting for this write.
+        // The commit token, or the merge with a node from another ring, may have been waiting for
+        // this write.
         if let Phase::Gather(_) = &self.phase {
             let next = Gather::commit_if_agreed(&mut self.cx);
             self.enter(next);
@@ -201,7 +207,8 @@ impl Ring {
 
     /// Applies a new nodelist and new timing. Running timers keep their deadlines.
     ///
-    /// Removed nodes are no longer heard, so the token stops at them, and a ring that contains them is left soon.
+    /// Removed nodes are no longer heard, so the token stops at them, and a ring that contains them
+    /// is left soon.
     pub fn reconfigure(&mut self, now: Instant, nodes: &[NodeId], timing: &Timing) {
         self.cx.on_wakeup(now);
         self.cx.reconfigure(nodes, timing);
@@ -216,8 +223,9 @@ impl Ring {
         }
     }
 
-    /// Processes a hint about the path to a peer. In a fast ring, a hint may start a gather phase and shorten the wait for a suspected
-    /// node. A node that answers is never excluded because of a hint.
+    /// Processes a hint about the path to a peer. In a fast ring, a hint may start a gather phase
+    /// and shorten the wait for a suspected node. A node that answers is never excluded because of
+    /// a hint.
     pub fn handle_link_hint(&mut self, now: Instant, hint: LinkHint, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         self.observe(Observation::Hint(hint));
@@ -250,7 +258,8 @@ impl Ring {
         }
     }
 
-    /// Signals that `source` has something to send. This requests the sender lease, or the token if the representative is holding it.
+    /// Signals that `source` has something to send. This requests the sender lease, or the token if
+    /// the representative is holding it.
     pub fn wake(&mut self, now: Instant, source: &mut dyn Source) {
         self.cx.on_wakeup(now);
         let pending = self.cx.loopback.len();
@@ -264,7 +273,8 @@ impl Ring {
         }
     }
 
-    /// Announces that this node leaves, so that the other members form their next ring immediately. No input may follow.
+    /// Announces that this node leaves, so that the other members form their next ring immediately.
+    /// No input may follow.
     pub fn leave(&mut self) {
         let Context { lists, me, .. } = &self.cx;
         let me = *me;
@@ -320,7 +330,8 @@ impl Ring {
         self.cx.evidence.visits
     }
 
-    /// Returns the facts that decide how long this ring may be without its token. The resource manager computes its leases from them.
+    /// Returns the facts that decide how long this ring may be without its token. The resource
+    /// manager computes its leases from them.
     #[must_use]
     pub fn conditions(&self) -> Conditions {
         let cx = &self.cx;
@@ -359,8 +370,8 @@ impl Ring {
         }
     }
 
-    /// Returns true if the ring is idle: only the token circulates, at its usual rate, and nothing else will happen before the next input.
-    /// Simulations use this to skip idle time.
+    /// Returns true if the ring is idle: only the token circulates, at its usual rate, and nothing
+    /// else will happen before the next input. Simulations use this to skip idle time.
     #[must_use]
     pub fn is_settled(&self) -> bool {
         let Phase::Operational(ring) = &self.phase else {
@@ -369,7 +380,8 @@ impl Ring {
         ring.circulation.is_settled(&self.cx)
     }
 
-    /// Returns true if a past stall or pause still lengthens a deadline. The node forgets it within three minutes.
+    /// Returns true if a past stall or pause still lengthens a deadline. The node forgets it within
+    /// three minutes.
     #[must_use]
     pub fn remembers_stall(&self) -> bool {
         self.cx
@@ -389,7 +401,8 @@ impl Ring {
         self.cx.hold_time()
     }
 
-    /// Returns true if the installed ring uses ringwright's extensions of Totem, which needs the agreement of all members.
+    /// Returns true if the installed ring uses ringwright's extensions of Totem, which needs the
+    /// agreement of all members.
     pub(crate) fn uses_extensions(&self) -> bool {
         self.cx.installed.uses_extensions
     }
@@ -423,8 +436,9 @@ impl Ring {
         }
     }
 
-    /// Processes the datagrams that this node has sent to itself. Stops when a ring is installed, because the engine has to start its
-    /// synchronisation before the token takes more packets from `source`.
+    /// Processes the datagrams that this node has sent to itself. Stops when a ring is installed,
+    /// because the engine has to start its synchronisation before the token takes more packets from
+    /// `source`.
     fn process_loopback(&mut self, source: &mut dyn Source) {
         for _ in 0..LOOPBACK_BATCH {
             if self.cx.installation_pending {
@@ -438,8 +452,8 @@ impl Ring {
         }
     }
 
-    /// Returns true if a frame from the network has our own node id. Our own multicasts never return through the network, so another node
-    /// must be using that id.
+    /// Returns true if a frame from the network has our own node id. Our own multicasts never
+    /// return through the network, so another node must be using that id.
     fn has_own_id(&self, frame: &Frame) -> bool {
         match frame {
             Frame::Join(join) => join.system_from == self.cx.me,
@@ -504,7 +518,8 @@ impl Ring {
         }
     }
 
-    /// Passes an observation to the failure detector, and starts a gather phase if the detector asks for one.
+    /// Passes an observation to the failure detector, and starts a gather phase if the detector
+    /// asks for one.
     fn observe(&mut self, observation: Observation<'_>) {
         if let Some(reason) = self.cx.observe(observation) {
             self.gather(reason);
@@ -515,7 +530,8 @@ impl Ring {
         self.phase = Phase::Gather(Gather::enter(&mut self.cx, reason));
     }
 
-    /// Stores an ordered message if it belongs to our ring. A message of any other ring starts a merge.
+    /// Stores an ordered message if it belongs to our ring. A message of any other ring starts a
+    /// merge.
     fn on_mcast(&mut self, mcast: &Mcast, datagram: &Bytes) {
         let from = mcast.system_from;
         if !self.cx.is_known(mcast.header.node) || !self.cx.is_known(from) {
@@ -561,8 +577,8 @@ impl Ring {
     /// Checks a JOIN, shows it to the failure detector, and passes it to the present phase.
     fn on_join(&mut self, join: &Join) {
         let from = join.system_from;
-        // While an operator changes the nodelists one by one, a peer may list a few nodes that we don't know. A peer that lists mostly
-        // unknown nodes belongs to another cluster.
+        // While an operator changes the nodelists one by one, a peer may list a few nodes that we
+        // don't know. A peer that lists mostly unknown nodes belongs to another cluster.
         let unknown = join
             .proc_list
             .iter()
@@ -581,7 +597,8 @@ impl Ring {
         if !is_accepted || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }
-        // The next ring's sequence number will be four above the highest known number, so its write starts now.
+        // The next ring's sequence number will be four above the highest known number, so its write
+        // starts now.
         self.cx.preallocate(self.cx.ring_seq_high + 4);
         self.note_advertisement(from, AdvertisedMode::decode(join.header.encapsulated));
         self.observe(Observation::Join(join));

@@ -1,5 +1,6 @@
-//! The ring's only source of randomness: a small generator that starts from the caller's seed, so that a run can be replayed. It spreads
-//! out JOINs, and picks ring sequence numbers that are unlikely to have been used.
+//! The ring's only source of randomness: a small generator that starts from the caller's seed, so
+//! that a run can be replayed. It spreads out JOINs, and picks ring sequence numbers that are
+//! unlikely to have been used.
 
 /// The state of an xorshift64* generator.
 #[derive(Debug)]

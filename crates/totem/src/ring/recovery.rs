@@ -1,7 +1,8 @@
 //! The recovery phase, between commit and operational.
 //!
-//! Members that come from the same old ring must deliver the same messages from it. So each member resends the old messages that another
-//! member may lack, wrapped in messages of the new ring. The new ring is installed once the token shows that every member has them all.
+//! Members that come from the same old ring must deliver the same messages from it. So each member
+//! resends the old messages that another member may lack, wrapped in messages of the new ring. The
+//! new ring is installed once the token shows that every member has them all.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -36,10 +37,11 @@ pub(super) struct Recovery {
     pub(super) window: Window,
     /// The old ring's messages that this node still has to resend.
     retrans: Retrans,
-    /// True once this node, as the representative, has replaced the commit token by the ring's first regular token.
+    /// True once this node, as the representative, has replaced the commit token by the ring's
+    /// first regular token.
     originated: bool,
-    /// True if this node has set the token's `retrans_flg`, which says that old messages are left. The node that sets the flag also clears
-    /// it.
+    /// True if this node has set the token's `retrans_flg`, which says that old messages are left.
+    /// The node that sets the flag also clears it.
     set_retrans_flg: bool,
     /// Consecutive visits at which no member had old messages left.
     retrans_flg_clear: u32,
@@ -82,7 +84,8 @@ impl Retrans {
 }
 
 impl Recovery {
-    /// Passes the complete commit token on, and works out from it which old messages have to be resent.
+    /// Passes the complete commit token on, and works out from it which old messages have to be
+    /// resent.
     pub(super) fn enter(cx: &mut Context, mut token: wire::Commit, mut hop: Hop) -> Self {
         cx.stats.recovery_entered += 1;
         cx.bytes_since_visit = 0;
@@ -111,7 +114,8 @@ impl Recovery {
         }
     }
 
-    /// Handles the commit token after its second rotation: the representative sends the ring's first token.
+    /// Handles the commit token after its second rotation: the representative sends the ring's
+    /// first token.
     pub(super) fn on_commit(&mut self, cx: &mut Context, token: &wire::Commit) {
         let second_round = token.token_seq as usize >= 2 * self.members.len();
         if token.ring_id == cx.ring_id
@@ -122,8 +126,8 @@ impl Recovery {
             self.originated = true;
             self.set_retrans_flg = self.retrans.backlog() > 0;
             let mut members = self.members.iter();
-            // The representative offers the sender lease if it knows of no corosync member. Any member that disagrees removes the offer
-            // from the token.
+            // The representative offers the sender lease if it knows of no corosync member. Any
+            // member that disagrees removes the offer from the token.
             let are_ours = members.len() > 1
                 && members.all(|it| !cx.detector.modes.advertised.is_corosync(*it));
             let lease = (are_ours && cx.timing.has_sender_lease).then_some(SenderLease {
@@ -135,14 +139,15 @@ impl Recovery {
         }
     }
 
-    /// Handles a visit of the token: resends old messages, and installs the ring if recovery is complete.
+    /// Handles a visit of the token: resends old messages, and installs the ring if recovery is
+    /// complete.
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
         if let Some(previous) = cx.evidence.visits.and_then(|it| it.previous) {
             self.quickest = self.quickest.min(cx.now.since(previous));
         }
-        // The token passes all members before any of them installs the ring. So the sender lease only stays in the token if all members
-        // agree to it.
+        // The token passes all members before any of them installs the ring. So the sender lease
+        // only stays in the token if all members agree to it.
         token.sender_lease = token.sender_lease.filter(|_| cx.timing.has_sender_lease);
         self.circulation.exchange(
             cx,
@@ -167,7 +172,8 @@ impl Recovery {
         None
     }
 
-    /// Updates the token's `retrans_flg`, and returns true once all members have had all old messages at two consecutive visits.
+    /// Updates the token's `retrans_flg`, and returns true once all members have had all old
+    /// messages at two consecutive visits.
     fn is_done(&mut self, cx: &Context, token: &mut Token) -> bool {
         if self.retrans.backlog() > 0 {
             if token.retrans_flg == 0 {
@@ -176,8 +182,8 @@ impl Recovery {
             }
         } else if token.retrans_flg != 0 && (self.set_retrans_flg || self.circulation.is_quiet(cx))
         {
-            // Members with old messages left would send them. If nothing has arrived for a long time, no member has any, whatever
-            // the token says.
+            // Members with old messages left would send them. If nothing has arrived for a long
+            // time, no member has any, whatever the token says.
             token.retrans_flg = 0;
             self.set_retrans_flg = false;
         }
@@ -209,7 +215,8 @@ impl Recovery {
                 match Frame::decode(&mcast.payload) {
                     Ok(Frame::Mcast(old)) if old.ring_id == cx.installed.ring_id => {
                         self.retrans.remove(Seq(old.seq));
-                        // The old message is kept even if this recovery fails, so that the next recovery has less to do.
+                        // The old message is kept even if this recovery fails, so that the next
+                        // recovery has less to do.
                         cx.store_installed(&old, &mcast.payload);
                     }
                     Ok(Frame::Mcast(_)) => {} // from a ring that we were not on
@@ -226,8 +233,9 @@ impl Recovery {
         if !aborts_forming_ring(cx, &self.members, join) {
             return None;
         }
-        // Other members may have installed the ring, and their JOIN may overtake the token with which this node installs it.
-        // corosync, whose `visits_to_install` is 0, doesn't wait for that token.
+        // Other members may have installed the ring, and their JOIN may overtake the token with
+        // which this node installs it. corosync, whose `visits_to_install` is 0, doesn't wait for
+        // that token.
         let wait = cx.timing.join.max(self.quickest * 2);
         let is_due = cx
             .evidence
@@ -238,8 +246,8 @@ impl Recovery {
             && is_due
             && !join.is_leave();
         (!waits).then(|| {
-            // The sender agreed with our lists. Nodes that are no longer in its failed list were cleared when it installed this
-            // ring.
+            // The sender agreed with our lists. Nodes that are no longer in its failed list were
+            // cleared when it installed this ring.
             cx.lists.retain_failed(&join.failed_list);
             gather::merge_join(cx, join);
             Phase::Gather(Gather::enter(cx, GatherReason::JoinInRecovery))
@@ -252,7 +260,8 @@ fn comes_from_our_ring(cx: &Context, node: NodeId, entry: &CommitEntry) -> bool 
     cx.is_member(node) && entry.ring_id == cx.installed.ring_id
 }
 
-/// Returns the old messages that a member from our old ring may lack. All members send their own copies, so duplicates are normal.
+/// Returns the old messages that a member from our old ring may lack. All members send their own
+/// copies, so duplicates are normal.
 fn old_messages(cx: &Context, survivors: &[&(NodeId, CommitEntry)]) -> VecDeque<(Seq, Bytes)> {
     if survivors.iter().all(|(_, entry)| entry.received != 0) {
         return VecDeque::new();
@@ -278,8 +287,8 @@ mod tests {
     use super::*;
     use crate::Instant;
 
-    /// The token's retransmit flag is set, but the member that set it has finished, or no member ever set it. Another member must clear the
-    /// flag.
+    /// The token's retransmit flag is set, but the member that set it has finished, or no member
+    /// ever set it. Another member must clear the flag.
     #[test]
     fn stale_retrans_flag_does_not_block_installation() {
         let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);

@@ -1,9 +1,10 @@
-//! The 32-bit sequence numbers of messages and tokens. A long-lived ring wraps them around, so they are compared by their distance, never
-//! with `<`.
+//! The 32-bit sequence numbers of messages and tokens. A long-lived ring wraps them around, so they
+//! are compared by their distance, never with `<`.
 
 use core::fmt;
 
-/// A message's or token's sequence number on a ring; compared by distance, so that 0 follows `u32::MAX`.
+/// A message's or token's sequence number on a ring; compared by distance, so that 0 follows
+/// `u32::MAX`.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Seq(pub u32);

@@ -1,8 +1,9 @@
 //! Limits how often a node repeats its JOINs and tokens, above all in a large ring.
 //!
-//! One JOIN from each node to all other nodes takes n² datagrams. corosync sends a JOIN at each change of its lists, and again every
-//! `join`. With many nodes, the repetitions fill the queues in front of the answers and of the commit token. If the processors can't keep
-//! up, no ring ever forms.
+//! One JOIN from each node to all other nodes takes n² datagrams. corosync sends a JOIN at each
+//! change of its lists, and again every `join`. With many nodes, the repetitions fill the queues in
+//! front of the answers and of the commit token. If the processors can't keep up, no ring ever
+//! forms.
 
 use core::time::Duration;
 
@@ -12,14 +13,16 @@ use super::timers::Timer;
 use crate::tuning::{AGREED_FACTOR, CHANGES_MAX, MARGIN, RETRANSMIT_MIN, SMALL_CLUSTER};
 use crate::wire::Join;
 
-/// The pause before a token's next retransmission is the time since its first transmission, divided by this number.
+/// The pause before a token's next retransmission is the time since its first transmission, divided
+/// by this number.
 const RETRANSMIT_BACKOFF_DIVISOR: u32 = 16;
 /// If no JOIN has been read for this long, the socket is taken to be empty.
 const READ_PAUSE: Duration = Duration::from_millis(1);
 
 impl Context {
-    /// Sends the current JOIN, and schedules its repetition. With `send_join`, the JOIN leaves after a random delay. In a large ring, it
-    /// waits until the previous JOIN is old enough, so that one JOIN carries many changes.
+    /// Sends the current JOIN, and schedules its repetition. With `send_join`, the JOIN leaves
+    /// after a random delay. In a large ring, it waits until the previous JOIN is old enough, so
+    /// that one JOIN carries many changes.
     pub(super) fn send_join_spaced(&mut self) {
         self.start(Timer::Join, self.deadlines().join_interval());
         if let Ok(spread @ 1..) = u64::try_from(self.timing.send_join.as_nanos()) {
@@ -34,8 +37,8 @@ impl Context {
         }
     }
 
-    /// Repeats the JOIN. In a large ring that has reached consensus, most repetitions only go to the representative: the other nodes accept
-    /// its commit token even if they have missed JOINs.
+    /// Repeats the JOIN. In a large ring that has reached consensus, most repetitions only go to
+    /// the representative: the other nodes accept its commit token even if they have missed JOINs.
     pub(super) fn repeat_join(&mut self, has_consensus: bool) {
         let interval = self.deadlines().join_interval();
         let is_recent = self.now < self.joins.last_to_all + interval * AGREED_FACTOR;
@@ -50,8 +53,8 @@ impl Context {
         }
     }
 
-    /// In a large ring, answers a JOIN whose sender doesn't hear this node. An overloaded node repeats its JOIN less often than the other
-    /// nodes expect.
+    /// In a large ring, answers a JOIN whose sender doesn't hear this node. An overloaded node
+    /// repeats its JOIN less often than the other nodes expect.
     pub(super) fn answer_if_missed(&mut self, join: &Join) {
         let is_missed = join
             .observations
@@ -68,9 +71,10 @@ impl Context {
         self.timers.cancel(Timer::DelayedJoin);
     }
 
-    /// Postpones this node's next JOIN in a large ring, because another node's JOIN has just arrived. A repetition would only delay the
-    /// remaining answers. A change of the lists only waits until the socket is empty: nodes that sent more JOINs than they can read would
-    /// act on ever older JOINs, and never agree.
+    /// Postpones this node's next JOIN in a large ring, because another node's JOIN has just
+    /// arrived. A repetition would only delay the remaining answers. A change of the lists only
+    /// waits until the socket is empty: nodes that sent more JOINs than they can read would act on
+    /// ever older JOINs, and never agree.
     pub(super) fn postpone_join(&mut self, join: &Join) {
         if join.system_from == self.me || !self.deadlines().is_large() {
             return;
@@ -94,7 +98,8 @@ impl Context {
         }
     }
 
-    /// Postpones the token's retransmission in a large ring, because a message has just arrived. If the token is lost, the messages stop.
+    /// Postpones the token's retransmission in a large ring, because a message has just arrived. If
+    /// the token is lost, the messages stop.
     pub(super) fn postpone_retransmission(&mut self) {
         if let Some(due) = self.timers.at(Timer::TokenRetransmit)
             && self.installed.members.len() > SMALL_CLUSTER

@@ -1,4 +1,5 @@
-//! The counters of the ring protocol. They appear as cmap's `stats.srp` keys and as Prometheus metrics.
+//! The counters of the ring protocol. They appear as cmap's `stats.srp` keys and as Prometheus
+//! metrics.
 
 use core::time::Duration;
 
@@ -6,7 +7,8 @@ use core::time::Duration;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stats {
-    /// Regular tokens that this node has sent. ORF stands for ordering, reliability and flow control.
+    /// Regular tokens that this node has sent. ORF stands for ordering, reliability and flow
+    /// control.
     pub orf_token_tx: u64,
     /// Regular tokens that this node has received.
     pub orf_token_rx: u64,

@@ -1,4 +1,5 @@
-//! The ring's timers, as a table with one deadline for each [`Timer`]. The earliest deadline is what the ring tells its caller to wait for.
+//! The ring's timers, as a table with one deadline for each [`Timer`]. The earliest deadline is
+//! what the ring tells its caller to wait for.
 
 use core::time::Duration;
 
@@ -23,7 +24,8 @@ pub(super) enum Timer {
     Detector,
     /// The heartbeat has missed too many tokens.
     Heartbeat,
-    /// This node has the sender lease, and has a message to send or a request for the lease to answer.
+    /// This node has the sender lease, and has a message to send or a request for the lease to
+    /// answer.
     SenderLease,
     /// This node has delayed the token long enough for more of its own messages.
     TokenDelay,
@@ -52,7 +54,8 @@ impl Timers {
         self.0[timer as usize] = Some(at);
     }
 
-    /// Moves a timer to the time `to` if its deadline is at most `shortly` before or after that time, so that two timers share a wakeup.
+    /// Moves a timer to the time `to` if its deadline is at most `shortly` before or after that
+    /// time, so that two timers share a wakeup.
     pub(super) fn align(&mut self, timer: Timer, to: Instant, shortly: Duration) {
         let deadline = &mut self.0[timer as usize];
         if deadline.is_some_and(|at| at.since(to).max(to.since(at)) <= shortly) {

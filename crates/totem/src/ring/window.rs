@@ -1,7 +1,7 @@
 //! The receive window: a ring's messages, stored by sequence number.
 //!
-//! A message stays here until it is delivered and all members are known to have it, since until then a member may request it again. The
-//! gaps tell this node what to request.
+//! A message stays here until it is delivered and all members are known to have it, since until
+//! then a member may request it again. The gaps tell this node what to request.
 
 use alloc::collections::VecDeque;
 
@@ -123,8 +123,9 @@ impl Window {
         }
     }
 
-    /// Counts one more token visit for each message up to `last` that is missing. Returns the messages to request: at most `capacity` of those
-    /// that have been missing for `visits` visits, leaving out those for which `asked` returns true.
+    /// Counts one more token visit for each message up to `last` that is missing. Returns the
+    /// messages to request: at most `capacity` of those that have been missing for `visits` visits,
+    /// leaving out those for which `asked` returns true.
     pub(super) fn count_missing_visits(
         &mut self,
         last: Seq,
@@ -174,7 +175,8 @@ impl Window {
             .then(|| seq.ahead_of(self.freed) as usize - 1)
     }
 
-    /// Returns the index of `seq`'s slot, creating it if necessary. `seq` must be within the window.
+    /// Returns the index of `seq`'s slot, creating it if necessary. `seq` must be within the
+    /// window.
     fn slot_index(&mut self, seq: Seq) -> usize {
         let ahead = seq.ahead_of(self.freed);
         assert!(

@@ -1,5 +1,5 @@
-//! Compares `totem.config_version` when nodes meet. As in corosync, a node that has just started with an older configuration than the
-//! members leaves again.
+//! Compares `totem.config_version` when nodes meet. As in corosync, a node that has just started
+//! with an older configuration than the members leaves again.
 
 /// Result of the version check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,8 @@ impl ConfigVersion {
         }
     }
 
-    /// Sets the version after a reload. Returns true if it changed. A node that has joined stays regardless of its version.
+    /// Sets the version after a reload. Returns true if it changed. A node that has joined stays
+    /// regardless of its version.
     pub fn change(&mut self, own: u64) -> bool {
         core::mem::replace(&mut self.own, own) != own
     }
@@ -59,8 +60,8 @@ impl ConfigVersion {
         self.highest = self.highest.max(version);
     }
 
-    /// Compares the versions once all are known. `transitional` is false for the node's very first ring, in which it is alone and nothing
-    /// is compared.
+    /// Compares the versions once all are known. `transitional` is false for the node's very first
+    /// ring, in which it is alone and nothing is compared.
     pub fn activate(&mut self, transitional: bool) -> Verdict {
         if !transitional || core::mem::replace(&mut self.checked, true) {
             return Verdict::Stay;

@@ -1,12 +1,14 @@
-//! The barrier engine: after each configuration change, the services of all members exchange their state in the same order.
+//! The barrier engine: after each configuration change, the services of all members exchange their
+//! state in the same order.
 //!
-//! Every member announces its services (service build). Their union is processed in ascending order. For each service, every
-//! member sends its messages and then a barrier, and waits for all other barriers. A service that a member lacks costs just the
-//! barrier.
+//! Every member announces its services (service build). Their union is processed in ascending
+//! order. For each service, every member sends its messages and then a barrier, and waits for all
+//! other barriers. A service that a member lacks costs just the barrier.
 //!
-//! Each barrier costs a rotation and n² datagrams. So among ringwright's nodes a member sends the messages of all services without
-//! waiting, in one packet. The services are activated in the same order, each once all its barriers have arrived. A large ring of
-//! ringwright's nodes also saves the rotation of the service lists, and processes a fixed list.
+//! Each barrier costs a rotation and n² datagrams. So among ringwright's nodes a member sends the
+//! messages of all services without waiting, in one packet. The services are activated in the same
+//! order, each once all its barriers have arrived. A large ring of ringwright's nodes also saves
+//! the rotation of the service lists, and processes a fixed list.
 
 mod config_version;
 
@@ -22,7 +24,8 @@ pub use config_version::{ConfigVersion, Verdict};
 
 /// Maximum number of services in the union.
 pub const SERVICES_MAX: usize = 64;
-/// All services that a ringwright node can have. Large rings don't announce their services, so this list is part of the protocol.
+/// All services that a ringwright node can have. Large rings don't announce their services, so this
+/// list is part of the protocol.
 const FIXED_SERVICES: [u32; 4] = [CMAP, CPG, QUORUM, VOTEQUORUM];
 
 /// An action requested by the barrier engine, to be carried out in order.
@@ -47,8 +50,8 @@ enum Stage {
     Idle,
     /// Waiting for the service lists of all members.
     Building,
-    /// The services are exchanging their messages. This node has sent the messages of `sent` services, and has activated `activated`
-    /// services.
+    /// The services are exchanging their messages. This node has sent the messages of `sent`
+    /// services, and has activated `activated` services.
     Exchanging { sent: usize, activated: usize },
 }
 
@@ -66,7 +69,8 @@ pub struct Sync {
     members: Vec<NodeId>,
     /// The services of all members, ascending.
     services: Vec<u32>,
-    /// True if all members send the messages of all services at once, without waiting at each barrier.
+    /// True if all members send the messages of all services at once, without waiting at each
+    /// barrier.
     is_pipelined: bool,
     /// For each member whose service list has arrived, the number of its barriers.
     barriers: VecMap<NodeId, usize>,
@@ -90,7 +94,8 @@ impl Sync {
         }
     }
 
-    /// Starts synchronisation for a new configuration, aborting an unfinished one. `is_pipelined` must be the same on all members.
+    /// Starts synchronisation for a new configuration, aborting an unfinished one. `is_pipelined`
+    /// must be the same on all members.
     pub fn start(&mut self, ring_id: RingId, members: &[NodeId], is_pipelined: bool) {
         self.actions.clear();
         self.ring_id = ring_id;
@@ -108,7 +113,8 @@ impl Sync {
             .push_back(Action::Build(ring_id, self.local.clone()));
     }
 
-    /// Aborts synchronisation before a configuration change, so that late messages of the current one are ignored.
+    /// Aborts synchronisation before a configuration change, so that late messages of the current
+    /// one are ignored.
     pub fn abort(&mut self) {
         self.stage = Stage::Idle;
         self.actions.clear();

@@ -1,6 +1,8 @@
-//! The table of the corosync.conf keys for the ring's timing, with each key's name, default and field.
+//! The table of the corosync.conf keys for the ring's timing, with each key's name, default and
+//! field.
 //!
-//! To change a default timeout, change it here. The parser of corosync.conf and cmap's `runtime.config.totem` keys both read this table.
+//! To change a default timeout, change it here. The parser of corosync.conf and cmap's
+//! `runtime.config.totem` keys both read this table.
 
 use core::fmt;
 use core::time::Duration;
@@ -49,7 +51,8 @@ pub struct TimingKey {
     pub zero_is_valid: bool,
     /// The field of [`TimingKeys`] that holds it.
     pub field: Field,
-    /// Returns the effective value, as cmap shows it in `runtime.config.totem`. `None` for keys that only affect other keys.
+    /// Returns the effective value, as cmap shows it in `runtime.config.totem`. `None` for keys
+    /// that only affect other keys.
     pub in_force: Option<fn(&Timing) -> u32>,
 }
 
@@ -257,7 +260,8 @@ pub const TIMING_KEYS: &[TimingKey] = &[
 ];
 
 impl TimingKeys {
-    /// Returns the keys with defaults filled in. `None` remains where the default is derived from the token timeout.
+    /// Returns the keys with defaults filled in. `None` remains where the default is derived from
+    /// the token timeout.
     pub(crate) fn with_defaults(&self) -> Self {
         let mut keys = self.clone();
         for key in TIMING_KEYS {

@@ -1,8 +1,9 @@
 //! The ring's timers and constants.
 //!
-//! [`TimingKeys`] has the values as an operator writes them in the `totem` section of corosync.conf. [`Timing::resolve`] fills in
-//! corosync's defaults, applies its formulas and checks, and returns the [`Timing`] with which the ring runs. The defaults are in the table
-//! in `keys.rs`.
+//! [`TimingKeys`] has the values as an operator writes them in the `totem` section of
+//! corosync.conf. [`Timing::resolve`] fills in corosync's defaults, applies its formulas and
+//! checks, and returns the [`Timing`] with which the ring runs. The defaults are in the table in
+//! `keys.rs`.
 
 mod detection;
 pub(crate) mod keys;
@@ -13,55 +14,64 @@ use core::time::Duration;
 pub use detection::Detection;
 use mode::{Cause, FailureDetection, Mode};
 
-/// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` selects the default. So does 0, except where 0 disables a
-/// feature.
+/// The `totem` keys of corosync.conf for the ring's timing, as configured. `None` selects the
+/// default. So does 0, except where 0 disables a feature.
 ///
-/// Times are in milliseconds, and each timer must be at least 30. `failure_detection` and the keys that start with `detect_` exist only in
-/// ringwright. [`Timing::resolve`] checks all keys together. Source: corosync.conf(5) and the `totem` section's validation in corosync
-/// 3.1.7.
+/// Times are in milliseconds, and each timer must be at least 30. `failure_detection` and the keys
+/// that start with `detect_` exist only in ringwright. [`Timing::resolve`] checks all keys
+/// together. Source: corosync.conf(5) and the `totem` section's validation in corosync 3.1.7.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimingKeys {
     /// Time without a token after which the ring is declared lost. Default 3000.
     pub token: Option<u32>,
     /// Added to `token` for each node beyond two, in ms. Default 650; 0 for none.
     pub token_coefficient: Option<u32>,
-    /// Percentage of the token timeout after which a slow token is reported. Default 75, at most 100; 0 disables it.
+    /// Percentage of the token timeout after which a slow token is reported. Default 75, at most
+    /// 100; 0 disables it.
     pub token_warning: Option<u32>,
-    /// How often the token is resent before it is lost. Default 4; only used for the default of `token_retransmit`.
+    /// How often the token is resent before it is lost. Default 4; only used for the default of
+    /// `token_retransmit`.
     pub token_retransmits_before_loss_const: Option<u32>,
-    /// Time without accepting a token after which a node resends its last one. Default `token / 4.2`.
+    /// Time without accepting a token after which a node resends its last one. Default
+    /// `token / 4.2`.
     pub token_retransmit: Option<u32>,
-    /// How long the representative holds the token on an idle ring. Default `0.8 · token_retransmit − 10`, at least 14.
+    /// How long the representative holds the token on an idle ring. Default
+    /// `0.8 · token_retransmit − 10`, at least 14.
     pub hold: Option<u32>,
     /// Interval between JOINs while gathering. Default 50.
     pub join: Option<u32>,
     /// Maximum random delay before a JOIN or LEAVE. Default 0, for none; any other value is valid.
     pub send_join: Option<u32>,
-    /// Time after which silent nodes are declared failed while gathering. Default `1.2 · token`, at least `join`.
+    /// Time after which silent nodes are declared failed while gathering. Default `1.2 · token`, at
+    /// least `join`.
     pub consensus: Option<u32>,
     /// Delay before merge detection on an idle ring. Default 200.
     pub merge: Option<u32>,
     /// Interval between checks of the local interface while alone. Default 1000.
     pub downcheck: Option<u32>,
-    /// The number of rotations for which a node may lack a message before it declares itself failed. Default 2500.
+    /// The number of rotations for which a node may lack a message before it declares itself
+    /// failed. Default 2500.
     pub fail_recv_const: Option<u32>,
-    /// The number of idle rotations before the token is held. Default 30; a ring of ringwright nodes needs only two. If any member sets
-    /// this key, the ring has no sender lease: only the node that has the token may send, as with corosync.
+    /// The number of idle rotations before the token is held. Default 30; a ring of ringwright
+    /// nodes needs only two. If any member sets this key, the ring has no sender lease: only the
+    /// node that has the token may send, as with corosync.
     pub seqno_unchanged_const: Option<u32>,
     /// Maximum number of messages that the whole ring may send per rotation. Default 50.
     pub window_size: Option<u32>,
-    /// The number of messages that a node may always send per token visit. Default 17. If neither this key nor `window_size` is set, a node
-    /// may send up to 170 while no message is lost.
+    /// The number of messages that a node may always send per token visit. Default 17. If neither
+    /// this key nor `window_size` is set, a node may send up to 170 while no message is lost.
     pub max_messages: Option<u32>,
     /// Token visits for which a message must be missing before it is requested. Default 5.
     pub miss_count_const: Option<u32>,
-    /// Lost token rotations allowed before the heartbeat declares the token lost. Default 0, which disables it.
+    /// Lost token rotations allowed before the heartbeat declares the token lost. Default 0, which
+    /// disables it.
     pub heartbeat_failures_allowed: Option<u32>,
     /// Additional delay allowed by the heartbeat. Default 50.
     pub max_network_delay: Option<u32>,
     /// If true, a retransmission request also releases a held token. Default no.
     pub cancel_token_hold_on_retransmit: Option<bool>,
-    /// Whether failures are detected early (fast) or with corosync's timeouts (patient). Default: [`FailureDetection::Auto`].
+    /// Whether failures are detected early (fast) or with corosync's timeouts (patient). Default:
+    /// [`FailureDetection::Auto`].
     pub failure_detection: FailureDetection,
     /// See [`Detection::refused`]. Default yes.
     pub detect_refused: Option<bool>,
@@ -104,9 +114,11 @@ pub enum TimingRule {
     AtLeastJoin(u32),
 }
 
-/// The effective timers and constants of a ring, from [`TimingKeys`]. They have passed corosync's checks.
+/// The effective timers and constants of a ring, from [`TimingKeys`]. They have passed corosync's
+/// checks.
 ///
-/// Methods return the values that other crates need; [`TIMING_KEYS`](keys::TIMING_KEYS) reads any value by name.
+/// Methods return the values that other crates need; [`TIMING_KEYS`](keys::TIMING_KEYS) reads any
+/// value by name.
 ///
 /// ```
 /// use ringwright_totem::ring::timing::Timing;
@@ -119,13 +131,15 @@ pub enum TimingRule {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Timing {
-    /// The time without a token after which the ring is declared lost, including `token_coefficient`.
+    /// The time without a token after which the ring is declared lost, including
+    /// `token_coefficient`.
     pub(crate) token: Duration,
     /// The percentage of `token` after which a late token is logged; 0 for never.
     pub(crate) token_warning: u32,
     /// The time without a token after which a node resends its last token.
     pub(crate) token_retransmit: Duration,
-    /// How long the representative holds the token on an idle ring, unless the hold limit is shorter.
+    /// How long the representative holds the token on an idle ring, unless the hold limit is
+    /// shorter.
     pub(crate) hold: Duration,
     /// The interval between JOINs.
     pub(crate) join: Duration,
@@ -137,7 +151,8 @@ pub struct Timing {
     pub(crate) merge: Duration,
     /// The interval between checks of the local interface. The transport uses it, not the ring.
     pub(crate) downcheck: Duration,
-    /// The number of rotations for which a node may lack a message before it declares itself failed.
+    /// The number of rotations for which a node may lack a message before it declares itself
+    /// failed.
     pub(crate) fail_recv_const: u32,
     /// The number of idle rotations before the token is held, on a ring without a sender lease.
     pub(crate) seqno_unchanged_const: u32,
@@ -149,23 +164,30 @@ pub struct Timing {
     pub(crate) window_size: u32,
     /// The number of messages that a node may always send per visit.
     pub(crate) max_messages: u32,
-    /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or `window_size` is configured.
+    /// Maximum number of messages per visit while none is lost; 0 if `max_messages` or
+    /// `window_size` is configured.
     pub(crate) burst_max: u32,
     /// The number of visits for which a message must be missing before it is requested.
     pub(crate) miss_count_const: u32,
-    /// A missing message is resent at this many visits in a row. After that, it is only resent once per token retransmission timeout.
+    /// A missing message is resent at this many visits in a row. After that, it is only resent once
+    /// per token retransmission timeout.
     pub(crate) resends_unpaced: u32,
-    /// While a member lacks a message, the representative still holds an idle token for this many visits.
+    /// While a member lacks a message, the representative still holds an idle token for this many
+    /// visits.
     pub(crate) holds_while_missing: u32,
     /// Losses don't shorten packets below this many bytes.
     pub(crate) packet_min: usize,
-    /// Other nodes may only join a new ring once its token has returned this often, which shows that all members have installed it.
+    /// Other nodes may only join a new ring once its token has returned this often, which shows
+    /// that all members have installed it.
     pub(crate) visits_to_install: u32,
-    /// True if a node goes on repeating its JOIN until the commit token has been round, so that no node takes it for dead meanwhile.
+    /// True if a node goes on repeating its JOIN until the commit token has been round, so that no
+    /// node takes it for dead meanwhile.
     pub(crate) repeats_join_in_commit: bool,
-    /// With each this many candidates, the time between JOINs and the wait for suspects grow by their configured length.
+    /// With each this many candidates, the time between JOINs and the wait for suspects grow by
+    /// their configured length.
     pub(crate) candidates_per_step: usize,
-    /// The number of missed rotations after which the heartbeat declares the token lost; 0 disables the heartbeat.
+    /// The number of missed rotations after which the heartbeat declares the token lost; 0 disables
+    /// the heartbeat.
     pub(crate) heartbeat_failures_allowed: u32,
     /// The additional delay that the heartbeat allows.
     pub(crate) max_network_delay: Duration,
@@ -175,7 +197,8 @@ pub struct Timing {
     pub(crate) detection: Detection,
     /// The operator's choice between fast and patient failure detection.
     pub(crate) failure_detection: FailureDetection,
-    /// The reason why this configuration alone makes the ring patient; `None` if it allows a fast ring.
+    /// The reason why this configuration alone makes the ring patient; `None` if it allows a fast
+    /// ring.
     patience: Option<Cause>,
 }
 
@@ -185,14 +208,16 @@ const BURST_MAX: u32 = 170;
 const TIMER_MIN: u32 = 30;
 /// Minimum for `hold`, which may be shorter because it is a fraction of `token_retransmit`.
 const HOLD_MIN: u32 = 14;
-/// The default of `detect_silence` is capped at the configured `token`, but the cap is never below this many milliseconds.
+/// The default of `detect_silence` is capped at the configured `token`, but the cap is never below
+/// this many milliseconds.
 const SILENCE_CAP_MIN: u32 = 1000;
 
 impl Timing {
     /// Returns the effective timing for a nodelist with `nodes` entries.
     ///
-    /// Source: corosync.conf(5) and `totem_volatile_config_read` of corosync 3.1.7 as measured: with three nodes and no
-    /// keys, token 3650 ms, `token_retransmit` 869, hold 685, consensus 4380.
+    /// Source: corosync.conf(5) and `totem_volatile_config_read` of corosync 3.1.7 as measured:
+    /// with three nodes and no keys, token 3650 ms, `token_retransmit` 869, hold 685,
+    /// consensus 4380.
     ///
     /// # Errors
     ///
@@ -278,8 +303,8 @@ impl Timing {
         Self::resolve(&TimingKeys::default(), nodes).expect("the defaults are valid")
     }
 
-    /// Returns the time without a token after which the ring is declared lost: `token`, plus `token_coefficient` for each node beyond
-    /// two.
+    /// Returns the time without a token after which the ring is declared lost: `token`, plus
+    /// `token_coefficient` for each node beyond two.
     #[must_use]
     pub fn token(&self) -> Duration {
         self.token
@@ -291,8 +316,8 @@ impl Timing {
         self.token_retransmit
     }
 
-    /// Returns the configured time for which the representative holds the token on an idle ring. The hold limit may shorten it; see
-    /// [`Timing::hold_time`].
+    /// Returns the configured time for which the representative holds the token on an idle ring.
+    /// The hold limit may shorten it; see [`Timing::hold_time`].
     #[must_use]
     pub fn hold(&self) -> Duration {
         self.hold
@@ -316,7 +341,8 @@ impl Timing {
         self.merge
     }
 
-    /// Returns the interval between a transport's checks of the local interface while the node is alone.
+    /// Returns the interval between a transport's checks of the local interface while the node is
+    /// alone.
     #[must_use]
     pub fn downcheck(&self) -> Duration {
         self.downcheck
@@ -334,13 +360,15 @@ impl Timing {
         self.failure_detection
     }
 
-    /// Returns the reason why a node with this configuration is patient, whatever runs on it; `None` if the node may be fast.
+    /// Returns the reason why a node with this configuration is patient, whatever runs on it;
+    /// `None` if the node may be fast.
     #[must_use]
     pub fn patience(&self) -> Option<Cause> {
         self.patience
     }
 
-    /// Returns the timers that apply in a patient ring, in which no member is suspected early. The limit on the token's hold time stays.
+    /// Returns the timers that apply in a patient ring, in which no member is suspected early. The
+    /// limit on the token's hold time stays.
     #[must_use]
     pub fn patient(&self) -> Self {
         let detection = Detection {
@@ -363,8 +391,9 @@ impl Timing {
         }
     }
 
-    /// Returns the longest time for which a whole host may stand still or be cut off without losing its place. A slow ring allows
-    /// more. Without early detection, the token may just have been due when the pause began.
+    /// Returns the longest time for which a whole host may stand still or be cut off without losing
+    /// its place. A slow ring allows more. Without early detection, the token may just have been
+    /// due when the pause began.
     #[must_use]
     pub fn pause_survived(&self) -> Duration {
         match (self.detection.unreachable, self.suspect_timeout()) {
@@ -374,15 +403,16 @@ impl Timing {
         }
     }
 
-    /// Returns the timing with which the ring behaves like corosync, for simulations: no early detection, no bursts, no sender lease, and
-    /// no advertised mode.
+    /// Returns the timing with which the ring behaves like corosync, for simulations: no early
+    /// detection, no bursts, no sender lease, and no advertised mode.
     #[must_use]
     pub fn as_corosync(self) -> Self {
         Self {
             burst_max: 0,
             has_sender_lease: false,
             resends_unpaced: u32::MAX,
-            // This stands for programs that keep sending, and so keep the token moving while a message is missing.
+            // This stands for programs that keep sending, and so keep the token moving while a
+            // message is missing.
             holds_while_missing: 0,
             packet_min: usize::MAX,
             visits_to_install: 0,
@@ -409,8 +439,8 @@ impl Timing {
         self
     }
 
-    /// Returns how long a representative with these timers really holds the token of an idle ring: `hold`, or the hold limit if that is
-    /// shorter.
+    /// Returns how long a representative with these timers really holds the token of an idle ring:
+    /// `hold`, or the hold limit if that is shorter.
     #[must_use]
     pub fn hold_time(&self) -> Duration {
         match self.detection.hold_limit {
@@ -442,13 +472,15 @@ impl Timing {
         (!suspect_timeout.is_zero()).then(|| suspect_timeout.max(three_joins))
     }
 
-    /// Returns how long the token of an idle ring may be absent before it is declared lost, if recent rotations were short.
+    /// Returns how long the token of an idle ring may be absent before it is declared lost, if
+    /// recent rotations were short.
     #[must_use]
     pub fn silence(&self) -> Duration {
         (self.token_loss_timeout(Duration::ZERO) + self.hold_time()).min(self.token)
     }
 
-    /// Returns how long a ring has no token after a silent member failure, if the other members hear each other.
+    /// Returns how long a ring has no token after a silent member failure, if the other members
+    /// hear each other.
     #[must_use]
     pub fn outage(&self) -> Duration {
         let suspect_timeout = self.suspect_timeout().unwrap_or(self.consensus);
@@ -456,8 +488,8 @@ impl Timing {
     }
 }
 
-/// Returns the reason why these keys make a node patient. An operator who sets a timeout relies on that timeout, so by default it switches
-/// early detection off.
+/// Returns the reason why these keys make a node patient. An operator who sets a timeout relies on
+/// that timeout, so by default it switches early detection off.
 fn patience(keys: &TimingKeys) -> Option<Cause> {
     let is_set = |key: Option<u32>| key.is_some_and(|value| value != 0);
     let has_timers =
@@ -469,8 +501,8 @@ fn patience(keys: &TimingKeys) -> Option<Cause> {
     }
 }
 
-/// Returns the settings of early detection. `written` is the configured token timeout or its default, and `token` includes the addition for
-/// the number of nodes. Both are in milliseconds.
+/// Returns the settings of early detection. `written` is the configured token timeout or its
+/// default, and `token` includes the addition for the number of nodes. Both are in milliseconds.
 fn detection(keys: &TimingKeys, written: u32, token: u32) -> Detection {
     let ms = |value: u32| Duration::from_millis(u64::from(value));
     let silence = written.max(SILENCE_CAP_MIN).min(token / 20 * 11);
@@ -496,7 +528,8 @@ fn check_minimums(values: &[(&'static str, u32, u32)]) -> Result<(), TimingError
     }
 }
 
-/// Checks the `detect_` keys. Zero disables them; values below corosync's shortest timer would only add load.
+/// Checks the `detect_` keys. Zero disables them; values below corosync's shortest timer would only
+/// add load.
 fn check_detection(keys: &TimingKeys) -> Result<(), TimingError> {
     let written = |key: Option<u32>| key.filter(|&value| value != 0).unwrap_or(u32::MAX);
     check_minimums(&[

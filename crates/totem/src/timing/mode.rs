@@ -1,8 +1,10 @@
 //! The two modes of failure detection, and how the members agree on one of them.
 //!
-//! *Patient* nodes wait exactly as long as corosync does. *Fast* nodes suspect a member early; see [`Detection`](super::Detection). A false
-//! alarm can make Pacemaker fence a healthy node, so one member that needs corosync's timeouts makes the whole ring patient. Each node
-//! sends its [`AdvertisedMode`] in its JOINs, and in an ordered message on each new ring and after each change.
+//! *Patient* nodes wait exactly as long as corosync does. *Fast* nodes suspect a member early; see
+//! [`Detection`](super::Detection). A false alarm can make Pacemaker fence a healthy node, so one
+//! member that needs corosync's timeouts makes the whole ring patient. Each node sends its
+//! [`AdvertisedMode`] in its JOINs, and in an ordered message on each new ring and after each
+//! change.
 
 use core::fmt;
 
@@ -20,7 +22,8 @@ pub enum FailureDetection {
     Auto,
     /// Always corosync's timeouts.
     Patient,
-    /// Fast whatever runs on the members, unless another member's configuration asks for corosync's timeouts.
+    /// Fast whatever runs on the members, unless another member's configuration asks for corosync's
+    /// timeouts.
     Fast,
 }
 
@@ -56,11 +59,13 @@ pub enum Cause {
     Timers,
     /// The node runs corosync, which only learns of its own exclusion after corosync's timeouts.
     Corosync,
-    /// A client on the node subscribes to the membership, and may fence a lost node or give it up: Pacemaker, dlm, sbd, pmxcfs.
+    /// A client on the node subscribes to the membership, and may fence a lost node or give it up:
+    /// Pacemaker, dlm, sbd, pmxcfs.
     Program,
     /// The node's resource manager has services, which a new ring would stop or restart.
     Services,
-    /// The node's quorum options let both halves of a split be quorate, as `two_node` does, or leave the choice to a quorum device.
+    /// The node's quorum options let both halves of a split be quorate, as `two_node` does, or
+    /// leave the choice to a quorum device.
     Quorum,
     /// The node's resource manager has addresses, and would start them in both halves of a split.
     Addresses,
@@ -87,7 +92,8 @@ impl fmt::Display for Cause {
 pub enum Mode {
     /// Members are suspected early, and no member needs corosync's timeouts.
     Fast,
-    /// Members are suspected early because the operator has chosen that, although the given node needs corosync's timeouts.
+    /// Members are suspected early because the operator has chosen that, although the given node
+    /// needs corosync's timeouts.
     FastDespite(NodeId, Cause),
     /// corosync's timeouts apply, because the given node needs them.
     Patient(NodeId, Cause),
@@ -114,7 +120,8 @@ impl fmt::Display for Mode {
     }
 }
 
-/// What one node tells the other nodes about the mode of failure detection that it needs. On the wire, it is one byte.
+/// What one node tells the other nodes about the mode of failure detection that it needs. On the
+/// wire, it is one byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct AdvertisedMode {
@@ -152,7 +159,8 @@ impl AdvertisedMode {
         number.map_or(0, |(number, _)| RINGWRIGHT | insists | number)
     }
 
-    /// Decodes an advertised mode. An unknown cause from a later version still makes the ring patient.
+    /// Decodes an advertised mode. An unknown cause from a later version still makes the ring
+    /// patient.
     pub(crate) fn decode(byte: u8) -> Self {
         if byte & RINGWRIGHT == 0 {
             return Self::COROSYNC;
@@ -176,7 +184,8 @@ impl AdvertisedModes {
         self.0.insert(node, advertised) != Some(advertised)
     }
 
-    /// Forgets nodes outside a new ring, which may return with another program. A member counts as corosync until it says otherwise.
+    /// Forgets nodes outside a new ring, which may return with another program. A member counts as
+    /// corosync until it says otherwise.
     pub(crate) fn on_ring(&mut self, members: &[NodeId]) {
         self.0.retain(|node, _| members.contains(node));
         for &member in members {
@@ -188,7 +197,8 @@ impl AdvertisedModes {
         self.0.get(&node) == Some(&AdvertisedMode::COROSYNC)
     }
 
-    /// Returns the mode of a ring of these nodes. All nodes that have received the same advertisements compute the same mode.
+    /// Returns the mode of a ring of these nodes. All nodes that have received the same
+    /// advertisements compute the same mode.
     pub(crate) fn mode(&self, nodes: &[NodeId]) -> Mode {
         let all = || {
             nodes

@@ -1,4 +1,5 @@
-//! An arena for buffers that are written once and then shared, such as encoded datagrams. It saves an allocation for each message.
+//! An arena for buffers that are written once and then shared, such as encoded datagrams. It saves
+//! an allocation for each message.
 
 use alloc::collections::VecDeque;
 
@@ -12,8 +13,8 @@ const CHUNK: usize = 64 << 10;
 /// Maximum number of full chunks kept for reuse.
 const SPENT_MAX: usize = 16;
 
-/// Allocates from 64 KiB chunks that are reused once unreferenced, so that messages need no allocation in the steady state.
-/// Larger buffers are allocated separately.
+/// Allocates from 64 KiB chunks that are reused once unreferenced, so that messages need no
+/// allocation in the steady state. Larger buffers are allocated separately.
 #[derive(Debug, Default)]
 pub struct Arena {
     /// The unused rest of the chunk that is being filled.

@@ -17,7 +17,8 @@ use bytes::Bytes;
 use super::{Header, Kind, Malformed, NODES_MAX, Reader, Writer};
 use crate::{NodeId, RingId};
 
-/// The token that forms a ring: the first rotation collects the members' state, the second distributes it.
+/// The token that forms a ring: the first rotation collects the members' state, the second
+/// distributes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
     /// The common header; its node is the one that forwarded the token.

@@ -65,12 +65,13 @@ impl Kind {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Header {
-    /// In an MCAST, [`super::ENCAPSULATED`] or [`super::NORMAL`]. In a JOIN, the detection mode that a ringwright node advertises.
-    /// Otherwise 0.
+    /// In an MCAST, [`super::ENCAPSULATED`] or [`super::NORMAL`]. In a JOIN, the detection mode
+    /// that a ringwright node advertises. Otherwise 0.
     pub encapsulated: u8,
     /// The node that sends the frame.
     pub node: NodeId,
-    /// The destination under knet, 0 for all; uninitialised in frames that corosync sends over udp and udpu.
+    /// The destination under knet, 0 for all; uninitialised in frames that corosync sends over udp
+    /// and udpu.
     pub target: u32,
 }
 

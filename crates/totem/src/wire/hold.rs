@@ -1,4 +1,5 @@
-//! Hold cancel, type 5, 25 bytes: `ring_id` at 13. Between ringwright's nodes an [`Extension`] may follow, which corosync ignores.
+//! Hold cancel, type 5, 25 bytes: `ring_id` at 13. Between ringwright's nodes an [`Extension`] may
+//! follow, which corosync ignores.
 
 use bytes::Bytes;
 
@@ -29,7 +30,8 @@ pub enum Extension {
     None,
     /// The sender requests the sender lease. A [`SenderLease`] follows whose holder is 0.
     LeaseRequest,
-    /// The sender grants the sender lease. A [`SenderLease`] follows, and the sequence number of the ring's last message as a u32.
+    /// The sender grants the sender lease. A [`SenderLease`] follows, and the sequence number of
+    /// the ring's last message as a u32.
     LeaseGrant(SenderLease, u32),
     /// The sender is alive, and its token is overdue. `rwo1` follows.
     TokenOverdue,

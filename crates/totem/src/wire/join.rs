@@ -47,7 +47,8 @@ pub struct Join {
     pub observations: Option<Observations>,
 }
 
-/// What a node has observed itself during the gather phase. The failed list alone would only show the node's conclusions.
+/// What a node has observed itself during the gather phase. The failed list alone would only show
+/// the node's conclusions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Observations {
     /// True if the sender's last ring had most of the listed nodes.

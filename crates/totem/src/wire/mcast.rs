@@ -25,7 +25,8 @@ pub const NORMAL: u8 = 2;
 /// A message with its position in the ring's total order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mcast {
-    /// The common header; its node is the original sender, even in a retransmission by another node.
+    /// The common header; its node is the original sender, even in a retransmission by another
+    /// node.
     pub header: Header,
     /// The original sender again.
     pub system_from: NodeId,

@@ -1,7 +1,7 @@
 //! Totem wire format, one file per frame type.
 //!
-//! All integers are little-endian; frames from big-endian senders are recognised and rejected. Lengths and counts are checked
-//! before use.
+//! All integers are little-endian; frames from big-endian senders are recognised and rejected.
+//! Lengths and counts are checked before use.
 #![deny(
     clippy::indexing_slicing,
     clippy::arithmetic_side_effects,
@@ -63,11 +63,13 @@ pub enum Frame {
 impl Frame {
     /// Decodes a datagram; the payload of an [`Mcast`] shares its memory.
     ///
-    /// Unknown trailing bytes are ignored, as in corosync. The payload of an MCAST extends to the end of the datagram.
+    /// Unknown trailing bytes are ignored, as in corosync. The payload of an MCAST extends to the
+    /// end of the datagram.
     ///
     /// # Errors
     ///
-    /// Returns [`Malformed`] if the datagram is too short, belongs to another protocol, or has a field out of range.
+    /// Returns [`Malformed`] if the datagram is too short, belongs to another protocol, or has a
+    /// field out of range.
     pub fn decode(datagram: &Bytes) -> Result<Self, Malformed> {
         let mut r = Reader::new(datagram);
         let (kind, header) = Header::decode(&mut r)?;

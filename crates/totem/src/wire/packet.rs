@@ -24,16 +24,19 @@ pub const PIECE_OVERHEAD: usize = 2;
 /// One packet of a node's messages. Each piece in it is a whole message or a fragment of a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Packet {
-    /// 0 if the last piece ends its message. Otherwise a fragment id, and the message continues in this node's next packet.
+    /// 0 if the last piece ends its message. Otherwise a fragment id, and the message continues in
+    /// this node's next packet.
     pub fragmented: u8,
-    /// 0 if the first piece starts its message. Otherwise the [`Packet::fragmented`] of this node's previous packet.
+    /// 0 if the first piece starts its message. Otherwise the [`Packet::fragmented`] of this node's
+    /// previous packet.
     pub continuation: u8,
     /// At most 65535 pieces of at most 65535 bytes each.
     pub pieces: Vec<Bytes>,
 }
 
 impl Packet {
-    /// Decodes a normal MCAST's payload; the pieces share its memory. The lengths must add up to exactly the payload length.
+    /// Decodes a normal MCAST's payload; the pieces share its memory. The lengths must add up to
+    /// exactly the payload length.
     ///
     /// # Errors
     ///

@@ -1,5 +1,5 @@
-//! Decodes little-endian integers, ids and lists from untrusted bytes. Every decoder of a frame or a message reads through this module, so
-//! a short input is an error and never a panic.
+//! Decodes little-endian integers, ids and lists from untrusted bytes. Every decoder of a frame or
+//! a message reads through this module, so a short input is an error and never a panic.
 
 use super::Malformed;
 use crate::{NodeId, RingId};

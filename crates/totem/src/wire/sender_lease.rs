@@ -1,5 +1,5 @@
-//! The sender lease on the wire: 12 bytes that ringwright's nodes append to a token or a hold cancel. corosync ignores these bytes, and
-//! doesn't pass them on.
+//! The sender lease on the wire: 12 bytes that ringwright's nodes append to a token or a hold
+//! cancel. corosync ignores these bytes, and doesn't pass them on.
 //!
 //! | off | size | field |
 //! |---|---|---|

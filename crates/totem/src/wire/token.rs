@@ -25,7 +25,8 @@ use crate::{NodeId, RingId};
 /// Maximum number of retransmission requests in a token.
 pub const RTR_MAX: usize = 30;
 
-/// Totem's regular token, which corosync calls the ORF token (ordering, reliability, flow control). The node that has it may send.
+/// Totem's regular token, which corosync calls the ORF token (ordering, reliability, flow control).
+/// The node that has it may send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Token {
@@ -35,7 +36,8 @@ pub struct Token {
     pub seq: u32,
     /// Incremented at every hop, to detect duplicates.
     pub token_seq: u32,
-    /// "All received up to": every node has all messages up to this sequence number. It is `u32::MAX` in a ring's first token.
+    /// "All received up to": every node has all messages up to this sequence number. It is
+    /// `u32::MAX` in a ring's first token.
     pub aru: u32,
     /// The node that lowered `aru`; 0 for none.
     pub aru_addr: NodeId,

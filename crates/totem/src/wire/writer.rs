@@ -1,4 +1,5 @@
-//! Encodes little-endian integers, ids and lists into a growing buffer. Every encoder of a frame or a message writes through this module.
+//! Encodes little-endian integers, ids and lists into a growing buffer. Every encoder of a frame or
+//! a message writes through this module.
 
 use bytes::{BufMut, Bytes, BytesMut};
 

@@ -30,8 +30,8 @@ fn votes_change_on_all_nodes() {
     assert_eq!(cluster.service(n(2)).unwrap().info(n(1)).unwrap().votes, 3);
 }
 
-/// After a fourth node is added to the file, corosync 3.1.7 expects four votes (seen in 8 of 8 runs). A node that reads its file late must
-/// not lower the number again.
+/// After a fourth node is added to the file, corosync 3.1.7 expects four votes (seen in 8 of 8
+/// runs). A node that reads its file late must not lower the number again.
 #[test]
 fn added_node_raises_expected_votes_everywhere() {
     for late in [[2, 3], [3, 2]] {

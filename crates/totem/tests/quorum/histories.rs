@@ -18,7 +18,8 @@ fn play(options: Options, script: &[(Op, &[&str])]) {
     }
 }
 
-/// The startup sequence for the `two_node` tables: all nodes wait until all three have been together.
+/// The startup sequence for the `two_node` tables: all nodes wait until all three have been
+/// together.
 fn all_three_come_up(needed: [&'static str; 3]) -> Vec<(Op, Vec<&'static str>)> {
     (1..).map(up).zip(needed.map(|row| vec![row])).collect()
 }
@@ -76,7 +77,8 @@ fn strict_two_node_is_off_with_three_nodes() {
         options,
         &[
             (up(1), &["[n1] no 3 1 2"]),
-            // A majority doesn't wait for the third node, neither at the start nor after all have lost quorum.
+            // A majority doesn't wait for the third node, neither at the start nor after all have
+            // lost quorum.
             (up(2), &["[n1, n2] yes 3 2 2"]),
             (up(3), &[all]),
             (cut(3), &["[n1, n2] yes 3 2 2", "[n3] no 3 1 2"]),

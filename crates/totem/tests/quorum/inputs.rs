@@ -1,4 +1,5 @@
-//! Properties that hold for any input, however unlikely: nothing overflows, and decisions depend only on the inputs.
+//! Properties that hold for any input, however unlikely: nothing overflows, and decisions depend
+//! only on the inputs.
 
 use std::time::Duration;
 

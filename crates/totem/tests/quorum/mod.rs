@@ -1,4 +1,5 @@
-//! Tests votequorum against recordings and tables of corosync 3.1.7, and checks invariants for all histories.
+//! Tests votequorum against recordings and tables of corosync 3.1.7, and checks invariants for all
+//! histories.
 
 mod calls;
 mod histories;

@@ -1,4 +1,5 @@
-//! Option conflicts: every combination is accepted, adjusted or rejected as observed with corosync 3.1.7.
+//! Option conflicts: every combination is accepted, adjusted or rejected as observed with corosync
+//! 3.1.7.
 
 use ringwright_totem::quorum::{
     DEVICE, DeviceOptions, Notice, Options, Refusal, Votequorum, info_flag,
@@ -6,8 +7,9 @@ use ringwright_totem::quorum::{
 
 use super::{n, up_together, votes};
 
-/// Options, and the state of node 1 alone in its first ring: expected votes, quorum, device votes, the rules that overrode an
-/// option, and flags as named by `corosync-quorumtool`. Or the rule that prevents startup.
+/// Options, and the state of node 1 alone in its first ring: expected votes, quorum, device votes,
+/// the rules that overrode an option, and flags as named by `corosync-quorumtool`. Or the rule that
+/// prevents startup.
 const TABLE: &str = "
                                                        | refused by rule 1
 expected_votes 3                                       | 3 2 0 []
@@ -65,7 +67,8 @@ fn wrapping_threshold_is_reported() {
     assert_eq!(notices(&[255, 255]), [wraps]);
 }
 
-/// Reads options as the tables write them. `nodes` has the votes of ids 1, 2 and so on, with `-` for an id that isn't listed.
+/// Reads options as the tables write them. `nodes` has the votes of ids 1, 2 and so on, with `-`
+/// for an id that isn't listed.
 pub(super) fn options(written: &str) -> Options {
     let mut options = votes(&[]);
     let pairs = written

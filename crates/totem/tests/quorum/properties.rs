@@ -31,7 +31,8 @@ fn accident() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Generates options whose safety depends only on votes: an odd sum, `wait_for_all`, and no option that lowers the threshold.
+/// Generates options whose safety depends only on votes: an odd sum, `wait_for_all`, and no option
+/// that lowers the threshold.
 fn safe_options() -> impl Strategy<Value = Options> {
     (
         vec(0..=3_u32, 1..=NODES as usize),
@@ -112,7 +113,8 @@ proptest! {
     }
 }
 
-/// Nodes whose synchronisation is interrupted by the next ring, so that each member receives only some of the messages.
+/// Nodes whose synchronisation is interrupted by the next ring, so that each member receives only
+/// some of the messages.
 struct Interrupted {
     options: Options,
     seq: u64,
@@ -137,8 +139,8 @@ impl Interrupted {
         }
     }
 
-    /// Forms a ring of the running nodes in `members`. `heard` is the number of messages each receives. With `None`, they receive
-    /// all and decide.
+    /// Forms a ring of the running nodes in `members`. `heard` is the number of messages each
+    /// receives. With `None`, they receive all and decide.
     fn ring(&mut self, members: &[NodeId], heard: Option<&[usize]>) {
         let members = members
             .iter()
@@ -183,7 +185,8 @@ impl Interrupted {
     }
 }
 
-/// A sequence of rings: nodes restarted before it, its members, and the number of messages received.
+/// A sequence of rings: nodes restarted before it, its members, and the number of messages
+/// received.
 type Rings = Vec<(Vec<NodeId>, Vec<NodeId>, Option<Vec<usize>>)>;
 
 fn rings() -> impl Strategy<Value = Rings> {

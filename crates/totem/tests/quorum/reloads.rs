@@ -17,8 +17,8 @@ const TABLE: &str = include_str!("../data/reloads.txt");
 enum Reading {
     /// At the reload's place in the total order, as corosync does.
     Together,
-    /// Each member reads after it has received the previous member's messages, because our daemons read the file while the ring keeps
-    /// running.
+    /// Each member reads after it has received the previous member's messages, because our daemons
+    /// read the file while the ring keeps running.
     InTurn(Order),
 }
 
@@ -77,7 +77,8 @@ impl Replay {
         let is_listed = |node: &NodeId| file.nodes.iter().any(|(id, _)| id == node);
         let running = self.cluster.views().into_keys();
         let (mut listed, removed): (Vec<_>, Vec<_>) = running.partition(is_listed);
-        // The token stops at a removed member, so the new votes are announced on the ring without it.
+        // The token stops at a removed member, so the new votes are announced on the ring without
+        // it.
         for node in removed {
             self.cluster.apply(&Op::Down(node));
         }

@@ -20,7 +20,8 @@ const LINES_MAX: [usize; 6] = [5, 8, 10, 3, 8, 6];
 /// The most numbers of an error that are looked for in the program's events.
 const NUMBERS_MAX: usize = 4;
 
-/// A seed that fails, reduced to what the failure needs. Its `Display` output has a short timeline, and ends with the command for a replay.
+/// A seed that fails, reduced to what the failure needs. Its `Display` output has a short timeline,
+/// and ends with the command for a replay.
 #[derive(Clone, thiserror::Error)]
 #[error("{report}")]
 pub struct Failure {
@@ -28,9 +29,11 @@ pub struct Failure {
     pub seed: u64,
     /// The test's error, or the place and the message of a panic.
     pub error: String,
-    /// The faults that the failure needs. If the failure doesn't repeat, these are all faults of the seed.
+    /// The faults that the failure needs. If the failure doesn't repeat, these are all faults of
+    /// the seed.
     pub faults: Vec<Fault>,
-    /// The HTML page with the whole timeline, in `ringwright/` within cargo's target directory; `None` if none was written.
+    /// The HTML page with the whole timeline, in `ringwright/` within cargo's target directory;
+    /// `None` if none was written.
     pub page: Option<PathBuf>,
     /// The text of the report.
     report: String,
@@ -164,7 +167,8 @@ fn numbers(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| word.contains(|it: char| it.is_ascii_digit()))
 }
 
-/// Returns the short timeline. Of each topic, it has the lines that are nearest to the failure, or to the beginning or end of a fault.
+/// Returns the short timeline. Of each topic, it has the lines that are nearest to the failure, or
+/// to the beginning or end of a fault.
 fn excerpt(run: &Run) -> Vec<String> {
     let lines = merge_equal_events(&run.timeline);
     let of_topic = |wanted| {
@@ -194,7 +198,8 @@ fn excerpt(run: &Run) -> Vec<String> {
             .iter()
             .map(|at| own.partition_point(|it| it < at))
             .collect();
-        // The consequences of a fault, and the events before the failure, count twice as much as the events before a fault.
+        // The consequences of a fault, and the events before the failure, count twice as much as
+        // the events before a fault.
         let distance = |rank: usize| {
             let to_faults = anchors.iter().map(|&at| {
                 if rank < at {

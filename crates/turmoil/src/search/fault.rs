@@ -1,5 +1,5 @@
-//! Which kinds of fault a [`Search`](crate::Search) can cause, and at which times within a fault something changes. The modules `machines`
-//! and `network` apply those changes to the simulation.
+//! Which kinds of fault a [`Search`](crate::Search) can cause, and at which times within a fault
+//! something changes. The modules `machines` and `network` apply those changes to the simulation.
 
 use std::fmt;
 use std::ops::Range;
@@ -32,7 +32,8 @@ pub(super) const SPARE: &[FaultKind] = &[FaultKind::Twin, FaultKind::Neighbour];
 /// The kinds that need the disks of another cluster.
 pub(super) const FOREIGN: &[FaultKind] = &[FaultKind::ForeignDisk, FaultKind::Neighbour];
 
-/// The kinds that exchange a machine or a disk, and later put it back. A run has at most one such fault.
+/// The kinds that exchange a machine or a disk, and later put it back. A run has at most one such
+/// fault.
 pub(super) const EXCHANGES: &[FaultKind] = &[
     FaultKind::OldDiskReturns,
     FaultKind::Twin,
@@ -60,7 +61,8 @@ const RESIZE_TIME: Duration = Duration::from_secs(24);
 /// All hosts of a run. A fault knows a host by its position here, counted from 1.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HostList {
-    /// The names: first the cluster's nodes, then the other hosts from `Trial::host`, turmoil's own hosts and clients, and spare machines.
+    /// The names: first the cluster's nodes, then the other hosts from `Trial::host`, turmoil's own
+    /// hosts and clients, and spare machines.
     pub(super) names: Vec<String>,
     /// The number of the cluster's nodes.
     pub(super) nodes: usize,
@@ -94,7 +96,8 @@ pub struct Fault {
     pub number: usize,
     /// What happens.
     pub kind: FaultKind,
-    /// The host, and the second host of the kinds that concern two hosts, such as [`FaultKind::CutFromOne`].
+    /// The host, and the second host of the kinds that concern two hosts, such as
+    /// [`FaultKind::CutFromOne`].
     pub hosts: [String; 2],
     /// When the fault begins and ends, in simulated time.
     pub time: Range<Duration>,
@@ -108,7 +111,8 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Returns the length of this fault in a cluster of so many nodes, if its kind can't have any other length.
+    /// Returns the length of this fault in a cluster of so many nodes, if its kind can't have any
+    /// other length.
     pub(super) fn fixed_length(&self, nodes: usize) -> Option<Duration> {
         match self.kind {
             FaultKind::Resize => Some(RESIZE_TIME),
@@ -120,7 +124,8 @@ impl Fault {
         }
     }
 
-    /// Returns the restarts of an [upgrade](FaultKind::Upgrade): the node's index, when it is stopped, and whether it is upgraded then.
+    /// Returns the restarts of an [upgrade](FaultKind::Upgrade): the node's index, when it is
+    /// stopped, and whether it is upgraded then.
     pub(super) fn upgrade_steps(
         &self,
         nodes: usize,
@@ -162,7 +167,8 @@ impl Fault {
         }
     }
 
-    /// Returns the times at which this fault changes something, in a simulation with this many hosts.
+    /// Returns the times at which this fault changes something, in a simulation with this many
+    /// hosts.
     pub(super) fn change_times(&self, hosts: usize) -> Vec<Duration> {
         let Range { start, end } = self.time;
         let turns = |period: Duration| {
@@ -195,13 +201,15 @@ impl Fault {
         since.as_nanos().is_multiple_of(FORGETTING_TURN.as_nanos())
     }
 
-    /// Returns true if this is a [busy](FaultKind::Busy) fault that pauses its process at this time.
+    /// Returns true if this is a [busy](FaultKind::Busy) fault that pauses its process at this
+    /// time.
     pub(super) fn is_starving(&self, at: Duration) -> bool {
         let phase = at.saturating_sub(self.time.start).as_nanos() % BUSY_TURN.as_nanos();
         self.kind == FaultKind::Busy && phase < BUSY_WAIT.as_nanos()
     }
 
-    /// Returns the periods in which a [resize](FaultKind::Resize) has a host switched off. `place` is the host's index among all `hosts`.
+    /// Returns the periods in which a [resize](FaultKind::Resize) has a host switched off. `place`
+    /// is the host's index among all `hosts`.
     pub(super) fn restarts(&self, place: usize, hosts: usize) -> Vec<Range<Duration>> {
         let (start, middle, kept) = (self.time.start, self.middle(), Self::kept_hosts(hosts));
         let Some(turn) = kept.checked_sub(place).filter(|turn| *turn > 0) else {

@@ -25,12 +25,14 @@ const NARROW: u32 = NARROW_KBIT * 1000 / 8;
 /// The time from the signal to stop until the process is killed.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// The hosts that the operator has listed as the cluster's members, for a program to read at its start.
+/// The hosts that the operator has listed as the cluster's members, for a program to read at its
+/// start.
 #[derive(Clone, Debug, Default)]
 pub struct Roster(pub(super) Rc<RefCell<Vec<String>>>);
 
 impl Roster {
-    /// Returns their names, in the order in which the hosts were added. Only [`Resize`](K::Resize) changes them.
+    /// Returns their names, in the order in which the hosts were added. Only [`Resize`](K::Resize)
+    /// changes them.
     #[must_use]
     pub fn names(&self) -> Vec<String> {
         self.0.borrow().clone()
@@ -44,7 +46,8 @@ pub(super) struct Inventory {
     pub(super) hosts: SimHosts,
     /// The hosts that the operator currently lists as members.
     pub(super) roster: Roster,
-    /// False until a fault boots a spare machine. It keeps the spare machines idle when turmoil starts each host after it was added.
+    /// False until a fault boots a spare machine. It keeps the spare machines idle when turmoil
+    /// starts each host after it was added.
     pub(super) may_boot_spare: Rc<Cell<bool>>,
     /// The disks of another cluster, by the name of their host.
     pub(super) foreign: BTreeMap<String, Files>,
@@ -207,7 +210,8 @@ impl<'a> Machines<'a> {
             .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
     }
 
-    /// Returns the state in which the faults that are active at `at` keep the machine with the index `place`.
+    /// Returns the state in which the faults that are active at `at` keep the machine with the
+    /// index `place`.
     fn wanted_power(&self, at: Duration, place: usize) -> Power {
         let (name, nodes) = (&self.list.names[place], self.list.nodes);
         let switches_off = |it: &Fault| match it.kind {
@@ -241,7 +245,8 @@ impl<'a> Machines<'a> {
         }
     }
 
-    /// Returns a machine's latest restart by an upgrade, and whether it has installed the next release.
+    /// Returns a machine's latest restart by an upgrade, and whether it has installed the next
+    /// release.
     fn last_upgrade_step(&self, at: Duration, place: usize) -> Option<(Range<Duration>, bool)> {
         let steps = self
             .faults
@@ -308,7 +313,8 @@ impl<'a> Machines<'a> {
         }
     }
 
-    /// Takes the step that is due at `at` in a fault that exchanges a machine or a disk. The machine is left off.
+    /// Takes the step that is due at `at` in a fault that exchanges a machine or a disk. The
+    /// machine is left off.
     fn replace_machine(&mut self, sim: &mut Sim<'_>, at: Duration) {
         let Some(fault) = self
             .faults

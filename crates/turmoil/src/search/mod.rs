@@ -1,6 +1,7 @@
 //! [`Search`], which runs a test under the random faults of many seeds, on all cores.
 //!
-//! If a seed fails, the search repeats it (`run`), reduces it (`shrink`), and reports it (`failure`, `page`).
+//! If a seed fails, the search repeats it (`run`), reduces it (`shrink`), and reports it
+//! (`failure`, `page`).
 
 mod failure;
 mod fault;
@@ -48,8 +49,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Runs a test once for each seed, on all cores, and injects the faults that the seed selects.
 ///
-/// If a run fails, the search reduces its faults to those that the failure needs, and prints the command that replays them.
-/// `docs/simulating/your-program.md` is the guide.
+/// If a run fails, the search reduces its faults to those that the failure needs, and prints the
+/// command that replays them. `docs/simulating/your-program.md` is the guide.
 ///
 /// # Examples
 ///
@@ -113,7 +114,8 @@ impl Search {
     /// Sets the kinds of faults. Default: [`FaultKind::USUAL`].
     ///
     /// # Panics
-    /// Panics if a kind is hidden from the documentation. Only ringwright's own tests can cause such faults.
+    /// Panics if a kind is hidden from the documentation. Only ringwright's own tests can cause
+    /// such faults.
     pub fn faults(mut self, kinds: &[FaultKind]) -> Self {
         for kind in kinds {
             let is_supported = fault::SUPPORTED.iter().any(|set| set.contains(kind));
@@ -131,16 +133,19 @@ impl Search {
         self
     }
 
-    /// Sets the real time for which the simulated time may stand still. A whole run may take twenty times as long. Default: 30 s.
+    /// Sets the real time for which the simulated time may stand still. A whole run may take twenty
+    /// times as long. Default: 30 s.
     ///
-    /// A thread can't be stopped, so the search then names the seed, and ends the whole test program with the exit status 101.
+    /// A thread can't be stopped, so the search then names the seed, and ends the whole test
+    /// program with the exit status 101.
     pub fn time_limit(mut self, limit: Duration) -> Self {
         self.time_limit = limit;
         self
     }
 
-    /// Runs `test` for each seed, and prints a [`Summary`]. The test has to build a simulation, add hosts with [`Trial::host`], call
-    /// [`Trial::run`], and check what happened. It is called several times for some seeds, and each time on a new thread.
+    /// Runs `test` for each seed, and prints a [`Summary`]. The test has to build a simulation, add
+    /// hosts with [`Trial::host`], call [`Trial::run`], and check what happened. It is called
+    /// several times for some seeds, and each time on a new thread.
     ///
     /// # Panics
     /// Panics with the [`Failure`] of [`Search::try_run`].
@@ -257,8 +262,9 @@ struct Results {
     unstarted: BTreeMap<String, u64>,
 }
 
-/// Runs `count` seeds on all cores, up to the lowest seed that fails. Which seed that is doesn't depend on the number of cores.
-/// After the real time `budget`, no more seeds begin, but at least one seed runs.
+/// Runs `count` seeds on all cores, up to the lowest seed that fails. Which seed that is doesn't
+/// depend on the number of cores. After the real time `budget`, no more seeds begin, but at least
+/// one seed runs.
 #[expect(clippy::disallowed_methods, reason = "progress is shown in real time")]
 fn run_seeds(
     runner: &Runner<'_>,

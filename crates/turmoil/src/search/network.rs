@@ -1,8 +1,10 @@
-//! Applies faults to the packets between any two hosts, and makes turmoil's TCP react as real TCP does.
+//! Applies faults to the packets between any two hosts, and makes turmoil's TCP react as real TCP
+//! does.
 //!
-//! turmoil's own partitions drop a segment for good, and refuse a connection at once. So a link with a fault is *held* instead, and this
-//! module releases each packet at its time. A lost segment is released at its first retransmission that would get through. A packet that
-//! is lost for good is never released.
+//! turmoil's own partitions drop a segment for good, and refuse a connection at once. So a link
+//! with a fault is *held* instead, and this module releases each packet at its time. A lost segment
+//! is released at its first retransmission that would get through. A packet that is lost for good
+//! is never released.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
@@ -20,7 +22,8 @@ use crate::timeline::{Packet, PacketKind};
 const TIMEOUT: Duration = Duration::from_millis(200);
 /// The first retransmission timeout of a SYN (RFC 6298).
 const SYN_TIMEOUT: Duration = Duration::from_secs(1);
-/// The timeout doubles up to this time. Linux goes on to 120 s, which would outlast a run's time for recovery.
+/// The timeout doubles up to this time. Linux goes on to 120 s, which would outlast a run's time
+/// for recovery.
 const TIMEOUT_MAX: Duration = Duration::from_secs(4);
 
 /// The condition of one direction of a link.
@@ -69,7 +72,8 @@ struct Link {
     paths: [Path; 2],
     /// The packets, in turmoil's order.
     held: Vec<Held>,
-    /// The connections that were opened since a firewall has forgotten all earlier connections; `None` if that hasn't happened.
+    /// The connections that were opened since a firewall has forgotten all earlier connections;
+    /// `None` if that hasn't happened.
     known_connections: Option<BTreeSet<(SocketAddr, SocketAddr)>>,
 }
 
@@ -106,7 +110,8 @@ impl Link {
         count
     }
 
-    /// Transmits the packets that are due. `transit` is the time from now to the beginning of the step in which they arrive.
+    /// Transmits the packets that are due. `transit` is the time from now to the beginning of the
+    /// step in which they arrive.
     fn transmit(&mut self, now: Duration, transit: Duration, seed: u64) {
         for (index, held) in (0..).zip(&mut self.held) {
             let (packet, direction) = (
@@ -120,14 +125,16 @@ impl Link {
                 Progress::Arrives(at) if at <= now && path.is_cut => false,
                 _ => continue,
             };
-            // The position tells equal datagrams apart. The position of a segment isn't fixed after a kill.
+            // The position tells equal datagrams apart. The position of a segment isn't fixed after
+            // a kill.
             let position = if packet.kind == PacketKind::Datagram {
                 index
             } else {
                 0
             };
             let mut rng = Rng::new(seed ^ digest(&packet) ^ position);
-            // In turmoil, the answer to a SYN doesn't cross the network, so the SYN needs both directions.
+            // In turmoil, the answer to a SYN doesn't cross the network, so the SYN needs both
+            // directions.
             let is_cut = path.is_cut || packet.kind == PacketKind::Syn && back.is_cut;
             // A segment for a floating address follows the address, and not the former holder.
             let reach = match packet.kind {
@@ -158,7 +165,8 @@ impl Link {
         let has_arrived = |it: &Held| {
             matches!(it.progress, Progress::Arrives(at) if at <= now) && !self.paths[0].is_stalled
         };
-        // tokio drops the tasks of a killed process in an order that differs between runs. So their packets arrive one by one, sorted.
+        // tokio drops the tasks of a killed process in an order that differs between runs. So their
+        // packets arrive one by one, sorted.
         let next_from_kill = self
             .held
             .iter()
@@ -289,7 +297,8 @@ impl Network {
         });
     }
 
-    /// Ends a host's process by calling `end`. turmoil then closes the host's connections, which only a kernel with power would do.
+    /// Ends a host's process by calling `end`. turmoil then closes the host's connections, which
+    /// only a kernel with power would do.
     pub(super) fn end_process<'a>(
         &mut self,
         sim: &mut Sim<'a>,
@@ -326,7 +335,8 @@ impl Network {
         });
     }
 
-    /// Releases the packets for the next step, and hands the links that are healthy and empty back to turmoil.
+    /// Releases the packets for the next step, and hands the links that are healthy and empty back
+    /// to turmoil.
     pub(super) fn before_step(&mut self, sim: &Sim<'_>, tick: Duration, seed: u64) {
         if self.links.is_empty() {
             return;
@@ -356,7 +366,8 @@ impl Network {
         self.each_link(sim, |link, packets| link.release(packets, now, reorders));
     }
 
-    /// Hands all links back to turmoil, so that the test can go on stepping. The lost packets stay held.
+    /// Hands all links back to turmoil, so that the test can go on stepping. The lost packets stay
+    /// held.
     pub(super) fn finish(mut self, sim: &Sim<'_>) {
         let (now, latency) = (sim.elapsed(), self.latency);
         self.each_link(sim, |link, packets| _ = link.update(packets, now, latency));

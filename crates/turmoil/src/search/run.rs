@@ -62,7 +62,8 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Returns true if both runs fail with the same words. Numbers and lists of numbers may differ, except in the place of a panic.
+    /// Returns true if both runs fail with the same words. Numbers and lists of numbers may differ,
+    /// except in the place of a panic.
     pub(super) fn fails_like(&self, other: &Self) -> bool {
         let words = |error: &str| -> String {
             let words = error
@@ -206,7 +207,8 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Runs without faults, and shows this seed to the test, but with another identity than the seed's own cluster has.
+    /// Runs without faults, and shows this seed to the test, but with another identity than the
+    /// seed's own cluster has.
     fn disks_of_other_cluster(&self, seed: u64) -> BTreeMap<String, Files> {
         let variant = Variant::default();
         let create = || {
@@ -218,7 +220,8 @@ impl<'a> Runner<'a> {
         self.on_new_thread(seed, &variant, false, create).disks
     }
 
-    /// Runs the test on a thread of its own, because hash keys and random generators belong to the thread.
+    /// Runs the test on a thread of its own, because hash keys and random generators belong to the
+    /// thread.
     fn on_new_thread(
         &self,
         seed: u64,
@@ -257,7 +260,8 @@ impl<'a> Runner<'a> {
                     Err(mpsc::RecvTimeoutError::Timeout) => waited += self.time_limit,
                     result => return result.expect("a run catches panics"),
                 }
-                // A run whose clock advances may only be slow, as in an unoptimised build on a busy machine.
+                // A run whose clock advances may only be slow, as in an unoptimised build on a busy
+                // machine.
                 if std::mem::replace(&mut reached, clock.load(Ordering::Relaxed)) == reached {
                     break;
                 }

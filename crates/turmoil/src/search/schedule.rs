@@ -1,8 +1,10 @@
 //! Draws the faults of a run, and decides when and where each fault begins.
 //!
-//! A blind fault begins at its drawn time on its drawn host. An aimed fault waits from that time for a trigger, and hits the trigger's host.
-//! Some aimed faults also end at a failover, so that the old owner meets its successor.
-//! All choices about a fault follow from that fault's own seed, so that they stay the same when shrinking removes other faults.
+//! A blind fault begins at its drawn time on its drawn host. An aimed fault waits from that time
+//! for a trigger, and hits the trigger's host. Some aimed faults also end at a failover, so that
+//! the old owner meets its successor.
+//! All choices about a fault follow from that fault's own seed, so that they stay the same when
+//! shrinking removes other faults.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +20,8 @@ use crate::timeline::Item;
 const FAULT_PERIOD: Duration = Duration::from_secs(8);
 /// The same in half of the seeds if failovers are slow, so that faults also hit the successor.
 const LONG_FAULT_PERIOD: Duration = Duration::from_secs(40);
-/// The upper limits for a fault's length in milliseconds. Each fault draws its limit from this list.
+/// The upper limits for a fault's length in milliseconds. Each fault draws its limit from this
+/// list.
 const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 /// The longest delay of [`K::Delay`].
 const DELAY_MAX: Duration = Duration::from_secs(2);
@@ -58,18 +61,21 @@ const FORCING: [K; 11] = [
 const FORCING_COUNTS: [u32; 4] = [0, 1, 2, 2];
 /// How many aimed faults in a thousand last at least as long as a failover.
 const LENGTHENED_PERMILLE: u32 = 400;
-/// One fault in so many goes to a host outside the cluster, if its kind can hit such a host. As many faults have such a host as their
-/// second host.
+/// One fault in so many goes to a host outside the cluster, if its kind can hit such a host. As
+/// many faults have such a host as their second host.
 const OUTSIDE_ONE_IN: u64 = 4;
-/// How many seeds in a thousand spare a majority, among the seeds whose kinds of fault each hit only one host.
+/// How many seeds in a thousand spare a majority, among the seeds whose kinds of fault each hit
+/// only one host.
 const SPARING_PERMILLE: u32 = 600;
 /// How many aimed faults in a thousand take a rare trigger before they are due.
 const EAGER_PERMILLE: u32 = 400;
 /// How long a fault waits for its trigger. Then it aims at an owner instead.
 const PATIENCE: Duration = Duration::from_secs(3);
-/// The upper limits for the time from a failover to its fault in milliseconds. Each fault draws its limit from this list.
+/// The upper limits for the time from a failover to its fault in milliseconds. Each fault draws its
+/// limit from this list.
 const FAILOVER_DELAYS: [u64; 3] = [0, 50, 500];
-/// A fault lets fewer triggers than this pass, or it would always hit the first write of each exchange.
+/// A fault lets fewer triggers than this pass, or it would always hit the first write of each
+/// exchange.
 const SKIPPED_MAX: u64 = 4;
 
 /// The kinds besides cuts that can hit any host.
@@ -118,13 +124,15 @@ pub(super) struct Schedule {
     failover_time: Option<Duration>,
     /// The faults that have begun and end at a failover, each with the item that has to move.
     awaiting_failover: Vec<(Fault, Item)>,
-    /// When the last fault ends. It includes the faults that shrinking has removed, so that the run doesn't get shorter.
+    /// When the last fault ends. It includes the faults that shrinking has removed, so that the run
+    /// doesn't get shorter.
     pub(super) end: Duration,
 }
 
 impl Schedule {
-    /// Draws faults that are due from `start`. Only a cluster that `is_founded` can do without a minority of its nodes.
-    /// `kinds` are this seed's kinds, and `allowed` are all kinds of the search.
+    /// Draws faults that are due from `start`. Only a cluster that `is_founded` can do without a
+    /// minority of its nodes. `kinds` are this seed's kinds, and `allowed` are all kinds of the
+    /// search.
     pub(super) fn draw(
         rng: &mut Rng,
         hosts: &HostList,
@@ -163,7 +171,8 @@ impl Schedule {
         };
         let lengths = LENGTHS.map(Duration::from_millis);
         let mut generator = FaultGenerator {
-            // No protocol can keep its data if a majority loses its disks, even if only the shrunken cluster's majority does.
+            // No protocol can keep its data if a majority loses its disks, even if only the
+            // shrunken cluster's majority does.
             damaged_max: fewest_voters.saturating_sub(1) / 2,
             exclusive: &[&[K::Resize, K::Upgrade], EXCHANGES],
             delay_max: DELAY_MAX,
@@ -305,7 +314,8 @@ impl Schedule {
             .iter()
             .filter(|it| matches!(it.fault.kind, K::Pause | K::Stall))
         {
-            // A paused host has no triggers, but it may be an owner when a fault gives up its trigger.
+            // A paused host has no triggers, but it may be an owner when a fault gives up its
+            // trigger.
             if fault.time.start <= end && (fault.hosts[0] == host || *stage != Stage::Fixed) {
                 end = end.max(fault.time.end + PATIENCE);
             }
@@ -313,7 +323,8 @@ impl Schedule {
         end
     }
 
-    /// Takes the triggers of the last step from the recorder, and returns the faults that begin now.
+    /// Takes the triggers of the last step from the recorder, and returns the faults that begin
+    /// now.
     pub(super) fn take_due(
         &mut self,
         now: Duration,
@@ -426,7 +437,8 @@ impl Schedule {
                     *skipped -= 1;
                     continue;
                 }
-                // A failover, or a point that only a recovery reaches, may not come again. So it may take a fault that isn't due yet.
+                // A failover, or a point that only a recovery reaches, may not come again. So it
+                // may take a fault that isn't due yet.
                 Stage::Unaimed if is_rare && pending.is_eager => {}
                 _ => continue,
             }
@@ -464,7 +476,8 @@ impl Schedule {
             Stage::Armed(..) if due + PATIENCE <= now => {}
             _ => return,
         }
-        // Most nodes have some items of an assignment, so only leaders and resources single out a node.
+        // Most nodes have some items of an assignment, so only leaders and resources single out a
+        // node.
         let whole = recorder
             .owners
             .iter()

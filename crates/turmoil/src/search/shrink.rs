@@ -1,4 +1,5 @@
-//! Reduces a failing run: fewer faults, a simpler environment, and shorter faults. A change only stays if the failure stays the same.
+//! Reduces a failing run: fewer faults, a simpler environment, and shorter faults. A change only
+//! stays if the failure stays the same.
 
 use std::time::Duration;
 

@@ -23,8 +23,8 @@ pub struct Summary {
     pub faults: BTreeMap<FaultKind, usize>,
     /// How many of the faults were aimed at an event or at an owner.
     pub aimed: usize,
-    /// How often a leadership, an item of an assignment or a resource moved to another host, after a seed's first fault.
-    /// A resource only counts if its start has succeeded.
+    /// How often a leadership, an item of an assignment or a resource moved to another host, after
+    /// a seed's first fault. A resource only counts if its start has succeeded.
     pub failovers: usize,
     /// How often [`power_cycle`](crate::power_cycle) has switched a host off.
     pub power_cycles: usize,
@@ -32,11 +32,13 @@ pub struct Summary {
     pub resources: BTreeMap<String, usize>,
     /// The number of commands that the program's replicas have answered.
     pub commands: usize,
-    /// For each name in `ringwright::simulation::reached` or `fault_point`, the number of seeds that have reached it.
+    /// For each name in `ringwright::simulation::reached` or `fault_point`, the number of seeds
+    /// that have reached it.
     pub reached: BTreeMap<String, usize>,
     /// The number of seeds that were run twice.
     pub repeated: usize,
-    /// The first difference between two runs of a seed, with its likely causes; `None` if all these seeds have repeated.
+    /// The first difference between two runs of a seed, with its likely causes; `None` if all these
+    /// seeds have repeated.
     pub difference: Option<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Looks at the packets that are under way after each step, to aim faults at writes and to compare runs.
+//! Looks at the packets that are under way after each step, to aim faults at writes and to compare
+//! runs.
 
 use ringwright_faults::Rng;
 use turmoil::{Protocol, Segment, SentRef, Sim};
@@ -83,7 +84,8 @@ impl Traffic {
                             .iter()
                             .any(|(item, owner)| item.key.is_empty() && **owner == *host)
                     };
-                    // turmoil gives the opening side a port from 49152 upwards, which is above a server's port.
+                    // turmoil gives the opening side a port from 49152 upwards, which is above a
+                    // server's port.
                     if segment.from.port() > segment.to.port() && is_owner() {
                         recorder
                             .triggers

@@ -1,7 +1,8 @@
 //! [`Trial`], one run of a search with one seed.
 //!
-//! The seed chooses the network's latency, the disks' speed, the clocks' errors and the faults. [`Trial::run`] steps the simulation, and
-//! between the steps it passes the faults that are due from the module `schedule` to the modules `machines` and `network`.
+//! The seed chooses the network's latency, the disks' speed, the clocks' errors and the faults.
+//! [`Trial::run`] steps the simulation, and between the steps it passes the faults that are due
+//! from the module `schedule` to the modules `machines` and `network`.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -57,7 +58,8 @@ pub struct Trial {
     pub(super) seed: u64,
     /// The latency, the disks' speed and the clocks' errors.
     pub(super) environment: Environment,
-    /// The kinds of fault for this seed. Each seed leaves most kinds out altogether (Groce and others, "Swarm Testing").
+    /// The kinds of fault for this seed. Each seed leaves most kinds out altogether (Groce and
+    /// others, "Swarm Testing").
     kinds: Vec<FaultKind>,
     /// All kinds of fault of the search.
     allowed_kinds: Vec<FaultKind>,
@@ -75,7 +77,8 @@ pub struct Trial {
     reorders_connections: bool,
     /// True once the test has called [`Trial::run`].
     pub(super) has_run: bool,
-    /// True if a fault needs the disk of a host that the other cluster doesn't have. An empty disk would be a different fault.
+    /// True if a fault needs the disk of a host that the other cluster doesn't have. An empty disk
+    /// would be a different fault.
     pub(super) lacks_foreign_disk: bool,
     /// The names of a majority of the nodes that no fault touches; empty if this seed spares none.
     spared: Vec<String>,
@@ -219,10 +222,12 @@ impl Trial {
         self.environment.sync_time
     }
 
-    /// Returns turmoil's builder, with this seed and its latency of 1 to 150 ms in each direction. Clients have 10 simulated minutes.
+    /// Returns turmoil's builder, with this seed and its latency of 1 to 150 ms in each direction.
+    /// Clients have 10 simulated minutes.
     ///
-    /// A step is as long as the latency, but at most 10 ms. Within a step, turmoil runs one host after another, so compare the events of
-    /// different hosts by `turmoil::sim_elapsed`, and not by the order in which they were recorded.
+    /// A step is as long as the latency, but at most 10 ms. Within a step, turmoil runs one host
+    /// after another, so compare the events of different hosts by `turmoil::sim_elapsed`, and not
+    /// by the order in which they were recorded.
     #[must_use]
     pub fn builder(&self) -> Builder {
         let mut builder = Builder::new();
@@ -238,8 +243,9 @@ impl Trial {
         builder
     }
 
-    /// Adds a host that suffers all kinds of fault. `software` is called for each start of its process. A host with a node must be added
-    /// this way. Depending on the seed, its syncs take up to 0.6 s.
+    /// Adds a host that suffers all kinds of fault. `software` is called for each start of its
+    /// process. A host with a node must be added this way. Depending on the seed, its syncs take up
+    /// to 0.6 s.
     ///
     /// The hosts from [`Sim::host`] and [`Sim::client`] only suffer the faults of the network.
     pub fn host<'a, F: Future<Output = turmoil::Result> + 'static>(
@@ -287,10 +293,12 @@ impl Trial {
         roster.0.borrow_mut().push(name.to_owned());
     }
 
-    /// Lets a host's TCP data overtake its earlier data to the same host on another connection. Call this before [`Trial::run`].
+    /// Lets a host's TCP data overtake its earlier data to the same host on another connection.
+    /// Call this before [`Trial::run`].
     ///
-    /// A request that has timed out can then arrive after its retry. That happens on real networks, and fencing tokens don't prevent it,
-    /// because both requests have the same token. By default, faults keep the order of all TCP data from one host to another.
+    /// A request that has timed out can then arrive after its retry. That happens on real networks,
+    /// and fencing tokens don't prevent it, because both requests have the same token. By default,
+    /// faults keep the order of all TCP data from one host to another.
     pub fn reorder_connections(&mut self) {
         self.reorders_connections = true;
     }
@@ -301,22 +309,26 @@ impl Trial {
         with_recorder(|it| it.work.resources.optional.insert(resource.into()));
     }
 
-    /// Returns the list of members. A program only has to read it if it is tested with [`FaultKind::Resize`].
+    /// Returns the list of members. A program only has to read it if it is tested with
+    /// [`FaultKind::Resize`].
     #[must_use]
     pub fn roster(&self) -> Roster {
         self.inventory.roster.clone()
     }
 
-    /// Returns the names of a majority of the cluster's nodes that no fault has touched, or an empty list. Call this after [`Trial::run`].
+    /// Returns the names of a majority of the cluster's nodes that no fault has touched, or an
+    /// empty list. Call this after [`Trial::run`].
     ///
-    /// With the default faults, about a third of the seeds spare such a majority, which should keep serving all the time. These seeds also
-    /// spare all hosts without a node, but the list doesn't name them.
+    /// With the default faults, about a third of the seeds spare such a majority, which should keep
+    /// serving all the time. These seeds also spare all hosts without a node, but the list doesn't
+    /// name them.
     #[must_use]
     pub fn spared(&self) -> &[String] {
         &self.spared
     }
 
-    /// Returns the faults of this run, in the order of their beginnings. Call this after [`Trial::run`].
+    /// Returns the faults of this run, in the order of their beginnings. Call this after
+    /// [`Trial::run`].
     #[must_use]
     pub fn faults(&self) -> &[Fault] {
         &self.faults
@@ -329,10 +341,10 @@ impl Trial {
     ///
     /// # Errors
     ///
-    /// Returns the first error of a host or a client, the first panic of a task, or the first difference between replicas. Also fails if
-    /// a resource runs on two nodes, if a resource that has run doesn't run again within three
-    /// minutes, if fencing or a change of peers goes on for as long, or if it has been called
-    /// before.
+    /// Returns the first error of a host or a client, the first panic of a task, or the first
+    /// difference between replicas. Also fails if a resource runs on two nodes, if a resource that
+    /// has run doesn't run again within three minutes, if fencing or a change of peers goes on for
+    /// as long, or if it has been called before.
     pub fn run(&mut self, sim: &mut Sim<'_>) -> turmoil::Result {
         if std::mem::replace(&mut self.has_run, true) {
             return Err(

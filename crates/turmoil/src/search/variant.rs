@@ -9,8 +9,8 @@ use ringwright_faults::Rng;
 /// The environment variable that selects a [`Variant`].
 pub(super) const FAULTS: &str = "RINGWRIGHT_FAULTS";
 
-/// The one-way latencies in milliseconds. Each seed draws its value from this list. Few seeds get 1 ms, because that latency
-/// needs five times as many steps.
+/// The one-way latencies in milliseconds. Each seed draws its value from this list. Few seeds get
+/// 1 ms, because that latency needs five times as many steps.
 const LATENCIES: [u64; 16] = [1, 5, 5, 5, 5, 5, 5, 10, 10, 10, 10, 10, 40, 40, 150, 150];
 /// The longest latency of a simplified network.
 const FAST_LATENCY: Duration = Duration::from_millis(5);
@@ -32,7 +32,8 @@ pub(super) const GOOD_SWITCH: &str = "good-switch";
 /// The differences between a run and what its seed draws.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Variant {
-    /// The numbers of the faults to apply, each with its length if it is shortened; `None` for all faults.
+    /// The numbers of the faults to apply, each with its length if it is shortened; `None` for all
+    /// faults.
     pub(super) faults: Option<BTreeMap<usize, Option<Duration>>>,
     /// The [`SIMPLIFICATIONS`] that apply.
     pub(super) simplifications: BTreeSet<&'static str>,
@@ -115,7 +116,8 @@ impl Environment {
         self
     }
 
-    /// Returns the length of turmoil's steps. Timers still fire to the millisecond, but packets only arrive between steps.
+    /// Returns the length of turmoil's steps. Timers still fire to the millisecond, but packets
+    /// only arrive between steps.
     pub(super) fn tick(self) -> Duration {
         self.latency.min(TICK_MAX)
     }

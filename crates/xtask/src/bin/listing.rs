@@ -1,5 +1,6 @@
-//! `listing DOCS OUTPUT`: lists the API of each promised crate, with what it re-exports, from rustdoc's JSON in the directory `DOCS`. It
-//! fails if that API names an internal type. `cargo xtask api` runs it.
+//! `listing DOCS OUTPUT`: lists the API of each promised crate, with what it re-exports, from
+//! rustdoc's JSON in the directory `DOCS`. It fails if that API names an internal type.
+//! `cargo xtask api` runs it.
 
 use std::collections::BTreeSet;
 use std::fs;

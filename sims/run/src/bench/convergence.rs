@@ -1,7 +1,8 @@
 //! Trials and statistics for the benchmarks of membership convergence.
 //!
-//! These benchmarks measure how long the nodes take to agree on the members after a fault, and how often they exclude a healthy node. The
-//! simulations are in `ringwright_step`; `ringwright bench` and the comparison with other protocols in `benches/` both use this module.
+//! These benchmarks measure how long the nodes take to agree on the members after a fault, and how
+//! often they exclude a healthy node. The simulations are in `ringwright_step`; `ringwright bench`
+//! and the comparison with other protocols in `benches/` both use this module.
 
 use ringwright_step::convergence::{Measurement, Outage, Profile, Scenario, Trial};
 
@@ -9,13 +10,16 @@ use super::chart::{Measure, Setting, Spacing};
 use super::sample::{Sample, float};
 use super::table;
 
-/// In each trial of a trade-off, an idle cluster is observed for at most this many seconds before a node is cut off.
+/// In each trial of a trade-off, an idle cluster is observed for at most this many seconds before a
+/// node is cut off.
 const IDLE_SECONDS: u32 = 600;
 
-/// Returns the trials for one point of the trade-off between detection time and false exclusions. Together they observe an idle cluster for
-/// at least `hours`. Each ends by cutting a node off, so the detection time is that of a failure detector that has adapted to the network.
+/// Returns the trials for one point of the trade-off between detection time and false exclusions.
+/// Together they observe an idle cluster for at least `hours`. Each ends by cutting a node off, so
+/// the detection time is that of a failure detector that has adapted to the network.
 ///
-/// There are at least `runs_min` trials, so that a short observation still gives a median of the detection time.
+/// There are at least `runs_min` trials, so that a short observation still gives a median of the
+/// detection time.
 pub fn trade_off_trials(
     profile: Profile,
     hours: f64,
@@ -95,12 +99,14 @@ impl Summary {
         self.sample(rate).median() / f64::from(nodes)
     }
 
-    /// Returns the number of runs in which the fault was never applied, because not all nodes were in the cluster beforehand.
+    /// Returns the number of runs in which the fault was never applied, because not all nodes were
+    /// in the cluster beforehand.
     pub fn runs_without_fault(&self) -> usize {
         self.0.iter().filter(|it| !it.was_applied()).count()
     }
 
-    /// Returns one `figure` of each run's outage after the fault; `None` if no run measured an outage.
+    /// Returns one `figure` of each run's outage after the fault; `None` if no run measured an
+    /// outage.
     pub fn outages(&self, figure: impl Fn(Outage) -> f64) -> Option<Sample> {
         Sample::new(self.0.iter().filter_map(|it| it.fault.outage).map(figure))
     }
@@ -134,13 +140,15 @@ impl Summary {
         self.0.iter().map(|it| it.idle.exclusions).sum()
     }
 
-    /// Returns the healthy nodes that an idle cluster excludes per hour; `None` if no cluster formed.
+    /// Returns the healthy nodes that an idle cluster excludes per hour; `None` if no cluster
+    /// formed.
     pub fn exclusions_per_hour(&self) -> Option<f64> {
         let hours = self.idle_hours();
         (hours > 0.0).then(|| f64::from(self.idle_exclusions()) / hours)
     }
 
-    /// Returns the bytes that each of `nodes` idle nodes sends per second; `None` if no cluster formed.
+    /// Returns the bytes that each of `nodes` idle nodes sends per second; `None` if no cluster
+    /// formed.
     pub fn idle_bytes(&self, nodes: u32) -> Option<f64> {
         let bytes = float(self.0.iter().map(|it| it.idle.bytes).sum());
         let seconds = self.idle_hours() * 3600.0;

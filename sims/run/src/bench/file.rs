@@ -1,6 +1,8 @@
-//! Reads the user's corosync.conf for `ringwright bench`, and derives the variants of the cluster that are measured.
+//! Reads the user's corosync.conf for `ringwright bench`, and derives the variants of the cluster
+//! that are measured.
 //!
-//! A variant is the file with one program (ringwright fast or patient, or corosync) and one value of `token`.
+//! A variant is the file with one program (ringwright fast or patient, or corosync) and one value
+//! of `token`.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -88,14 +90,16 @@ pub struct ConfFile {
     pub corosync: Release,
     /// What the file says.
     pub config: Config,
-    /// The variants with the file's own `token` come first. The very first is what ringwright does with the file, if it accepts it.
+    /// The variants with the file's own `token` come first. The very first is what ringwright does
+    /// with the file, if it accepts it.
     pub variants: Vec<Variant>,
     /// A sentence for each variant that can't be measured.
     pub refusals: Vec<String>,
 }
 
 impl ConfFile {
-    /// Reads the file at `path`, or else makes one for `nodes` nodes. `tokens` are the other values of `token` to measure.
+    /// Reads the file at `path`, or else makes one for `nodes` nodes. `tokens` are the other values
+    /// of `token` to measure.
     pub fn read(
         path: Option<&Path>,
         nodes: u32,
@@ -163,7 +167,8 @@ impl ConfFile {
         Ok(file)
     }
 
-    /// Returns the programs that can run with this file, beginning with the mode that ringwright chooses by itself.
+    /// Returns the programs that can run with this file, beginning with the mode that ringwright
+    /// chooses by itself.
     fn programs(&self) -> Vec<Program> {
         let ours: &[Program] = match (
             self.config.patient_cause(),
@@ -171,7 +176,8 @@ impl ConfFile {
         ) {
             (Some(_), _) => &[Program::Patient],
             (None, FailureDetection::Fast) => &[Program::Fast],
-            // With the default, the ring becomes patient as soon as Pacemaker or a similar client runs, so both modes matter.
+            // With the default, the ring becomes patient as soon as Pacemaker or a similar client
+            // runs, so both modes matter.
             (None, _) => &[Program::Fast, Program::Patient],
         };
         [ours, &[Program::Corosync]].concat()

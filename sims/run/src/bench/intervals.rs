@@ -9,7 +9,8 @@ use super::table;
 /// The probability that a 95 % confidence interval leaves out at each end.
 const TAIL: f64 = 0.025;
 
-/// Returns the exact 95 % confidence interval for the expected number of independent events, of which `count` were seen (Garwood, 1936).
+/// Returns the exact 95 % confidence interval for the expected number of independent events, of
+/// which `count` were seen (Garwood, 1936).
 pub fn count_interval(count: u32) -> [f64; 2] {
     // The lower limit for no events is 0, for which there is no distribution.
     [(count, TAIL), (count + 1, 1.0 - TAIL)]
@@ -17,7 +18,8 @@ pub fn count_interval(count: u32) -> [f64; 2] {
 }
 
 impl Sample {
-    /// Returns a 95 % confidence interval of the median, which holds for any distribution; `None` for fewer than six values.
+    /// Returns a 95 % confidence interval of the median, which holds for any distribution; `None`
+    /// for fewer than six values.
     fn median_interval(&self) -> Option<[f64; 2]> {
         let below = Binomial::new(0.5, self.0.len() as u64).ok()?;
         let rank = (0..self.0.len())

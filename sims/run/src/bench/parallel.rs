@@ -14,7 +14,8 @@ const LINE_INTERVAL: u64 = 15;
 /// The exit status after Ctrl-C.
 pub const INTERRUPTED: u8 = 130;
 
-/// Returns a flag that the first Ctrl-C sets, so that the program can report what it has measured. A second Ctrl-C ends the program.
+/// Returns a flag that the first Ctrl-C sets, so that the program can report what it has measured.
+/// A second Ctrl-C ends the program.
 pub fn stop_on_ctrl_c() -> &'static AtomicBool {
     static STOP: AtomicBool = AtomicBool::new(false);
     // After an error, or without the feature, Ctrl-C ends the program as usual.
@@ -28,8 +29,8 @@ pub fn stop_on_ctrl_c() -> &'static AtomicBool {
     &STOP
 }
 
-/// Applies `work` to each item and returns the results in the order of the items, which is also the order in which they are
-/// started. `jobs` is the number of threads, by default one for each core.
+/// Applies `work` to each item and returns the results in the order of the items, which is also the
+/// order in which they are started. `jobs` is the number of threads, by default one for each core.
 ///
 /// # Panics
 /// If `work` panics.

@@ -1,6 +1,7 @@
 //! The option `--shard`, which divides the seeds of a sweep among several machines.
 //!
-//! The user either names the part, or lets it be derived from the environment variables of a Slurm job array or a Kubernetes Indexed Job.
+//! The user either names the part, or lets it be derived from the environment variables of a Slurm
+//! job array or a Kubernetes Indexed Job.
 
 use std::ops::Range;
 
@@ -21,7 +22,8 @@ pub struct Part {
 pub enum Shard {
     /// `I/N`: part I of N.
     Given(Part),
-    /// `auto` or `auto/N`: the part follows from the task's id in a job array. Without N, the number of parts is the size of the array.
+    /// `auto` or `auto/N`: the part follows from the task's id in a job array. Without N, the
+    /// number of parts is the size of the array.
     Auto(Option<u64>),
 }
 
@@ -38,7 +40,8 @@ impl Part {
         Ok(Self { index, of })
     }
 
-    /// Returns the seeds of this part. The parts are contiguous, and their lengths differ by at most one.
+    /// Returns the seeds of this part. The parts are contiguous, and their lengths differ by at
+    /// most one.
     pub fn seeds(self, all: &Range<u64>) -> Range<u64> {
         let end = |index: u64| {
             let length = u128::from(all.end - all.start);
@@ -88,7 +91,8 @@ impl Shard {
     }
 }
 
-/// A Slurm job array, as its environment variables describe it. If some tasks are resubmitted, the variables describe only those.
+/// A Slurm job array, as its environment variables describe it. If some tasks are resubmitted, the
+/// variables describe only those.
 struct SlurmArray {
     /// This task's id.
     id: u64,
@@ -122,8 +126,8 @@ fn slurm(
 }
 
 impl SlurmArray {
-    /// Returns the part for `auto/N`, which is the task's id. If any id of the array is out of range, every task fails, so that none runs
-    /// the wrong part.
+    /// Returns the part for `auto/N`, which is the task's id. If any id of the array is out of
+    /// range, every task fails, so that none runs the wrong part.
     fn part_by_task_id(&self, of: u64) -> Result<Part, String> {
         let Self { first, last, .. } = self;
         if *first == 0 || *last > of {
@@ -134,8 +138,9 @@ impl SlurmArray {
         Part::new(self.id, of)
     }
 
-    /// Returns the part for `auto`, which needs a complete array. An array that starts in the middle or has a single task probably repeats
-    /// part of a larger one, and would run all seeds instead of only its share.
+    /// Returns the part for `auto`, which needs a complete array. An array that starts in the
+    /// middle or has a single task probably repeats part of a larger one, and would run all seeds
+    /// instead of only its share.
     fn part_of_complete_array(&self) -> Result<Part, String> {
         let Self { first, count, .. } = self;
         if *first > 1 || *count == 1 {

@@ -1,4 +1,5 @@
-//! The program behind `cargo convergence`: `ringwright bench convergence` without the other commands.
+//! The program behind `cargo convergence`: `ringwright bench convergence` without the other
+//! commands.
 
 use std::process::ExitCode;
 

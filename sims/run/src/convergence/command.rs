@@ -17,9 +17,10 @@ use crate::pages::html;
 
 /// Simulate how long your cluster is without a ring and without quorum after each fault
 ///
-/// Runs ringwright and a model of corosync on a simulated network and clock, so it needs no root and no real hosts. It also
-/// counts how often a healthy node is excluded, and shows how other values of `token` trade that against the time to notice a lost
-/// node. The same options always give the same figures. Ctrl-C shows the results so far.
+/// Runs ringwright and a model of corosync on a simulated network and clock, so it needs no root
+/// and no real hosts. It also counts how often a healthy node is excluded, and shows how other
+/// values of `token` trade that against the time to notice a lost node. The same options always
+/// give the same figures. Ctrl-C shows the results so far.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -28,7 +29,8 @@ Examples:
   ringwright bench convergence --nodes 8 --network regions --faults kill,cut,pauses
   ringwright bench convergence --loss 20 --token 1000,2000,5000 --svg token.svg")]
 pub struct Convergence {
-    /// The corosync.conf that gives the nodes, links, timers and quorum [default: corosync 3.1's defaults]
+    /// The corosync.conf that gives the nodes, links, timers and quorum [default: corosync 3.1's
+    /// defaults]
     #[arg(long, value_name = "FILE")]
     conf: Option<PathBuf>,
     /// The version of corosync, such as 2.4.3 [default: the newest that accepts the file]
@@ -46,7 +48,8 @@ pub struct Convergence {
     /// Runs of each fault [default: 100, and fewer above 8 nodes]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
-    /// Simulated hours in which exclusions of healthy nodes are counted [default: 4, and fewer above 3 nodes]
+    /// Simulated hours in which exclusions of healthy nodes are counted [default: 4, and fewer
+    /// above 3 nodes]
     #[arg(long, value_parser = parse_hours)]
     hours: Option<f64>,
     /// The number of threads [default: the number of cores]

@@ -35,7 +35,8 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// Returns the network for measuring the trade-off. On a quiet network no timeout is ever too short, so stalls are added to it.
+    /// Returns the network for measuring the trade-off. On a quiet network no timeout is ever too
+    /// short, so stalls are added to it.
     pub(super) fn trade_off_profile(&self) -> Profile {
         if self.profile.is_quiet() {
             self.profile.with_stalls()
@@ -119,9 +120,11 @@ impl<'a> Results<'a> {
     }
 }
 
-/// Returns all trials. They are in the order of their seeds, so that an interrupted benchmark has some runs of every kind.
+/// Returns all trials. They are in the order of their seeds, so that an interrupted benchmark has
+/// some runs of every kind.
 fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)> {
-    // The defaults keep a run under a minute or two: the work of a ring change grows at least with the square of the nodes.
+    // The defaults keep a run under a minute or two: the work of a ring change grows at least with
+    // the square of the nodes.
     let nodes = file.nodes();
     let seeds = (100 * 8 * 8 * 8 / u64::from(nodes).pow(3)).clamp(3, 100);
     let seeds = options.seeds.unwrap_or(seeds);
@@ -130,7 +133,8 @@ fn trials<'a>(options: &Options, file: &'a ConfFile) -> Vec<(&'a Variant, Trial)
     let mut trials = Vec::new();
     for variant in &file.variants {
         let is_as_written = variant.token.is_none();
-        // If both networks are the same, the file's own row of the trade-off also gives its rate of exclusions.
+        // If both networks are the same, the file's own row of the trade-off also gives its rate of
+        // exclusions.
         let networks = [
             is_as_written.then_some(profile),
             (!options.tokens.is_empty() && (!is_as_written || disturbed != profile))

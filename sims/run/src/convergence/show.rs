@@ -196,8 +196,8 @@ fn warnings(results: &Results<'_>) -> Vec<String> {
     warnings
 }
 
-/// Returns the text that `say` gives for the first program, followed in brackets by its texts for the other programs. Returns `None` if
-/// nothing was measured.
+/// Returns the text that `say` gives for the first program, followed in brackets by its texts for
+/// the other programs. Returns `None` if nothing was measured.
 fn with_others(results: &Results<'_>, say: impl Fn(&Variant) -> Option<String>) -> Option<String> {
     let mut variants = results.file.as_written();
     let first = say(variants.next()?)?;
@@ -228,8 +228,9 @@ fn without_ring(summary: &Summary) -> String {
     }
 }
 
-/// Returns the time without quorum after a fault. A median would hide runs in which quorum never returns, as when one node has most of the
-/// votes. If there are such runs, this returns `lost(their number, all runs)` instead.
+/// Returns the time without quorum after a fault. A median would hide runs in which quorum never
+/// returns, as when one node has most of the votes. If there are such runs, this returns
+/// `lost(their number, all runs)` instead.
 fn without_quorum(
     summary: &Summary,
     scenario: Scenario,

@@ -1,6 +1,7 @@
 //! Escapes text and JSON for embedding in HTML pages and SVG figures.
 //!
-//! Node names and log lines come from the user's files, so everything that `html` and `figure` insert goes through here.
+//! Node names and log lines come from the user's files, so everything that `html` and `figure`
+//! insert goes through here.
 
 use serde::Serialize;
 

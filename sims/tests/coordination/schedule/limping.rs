@@ -1,5 +1,5 @@
-//! The first part of each schedule: a minority of the nodes is slow or faulty, and the calls on the healthy nodes must stay as fast as
-//! ever.
+//! The first part of each schedule: a minority of the nodes is slow or faulty, and the calls on the
+//! healthy nodes must stay as fast as ever.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
@@ -28,7 +28,8 @@ const DISTANCE: Duration = Duration::from_millis(40);
 const LENGTH: Duration = Duration::from_millis(2500);
 /// The time between two calls of each program.
 const PERIOD: Duration = Duration::from_millis(20);
-/// The time in which a sick sequencer has to be replaced, besides the time for the messages and the syncs.
+/// The time in which a sick sequencer has to be replaced, besides the time for the messages and the
+/// syncs.
 const REACTION: Duration = Duration::from_millis(500);
 /// A call may wait for a sick node's read lease, and a little longer.
 const SLACK: Duration = Duration::from_millis(25);
@@ -57,12 +58,14 @@ impl Run {
 
     /// Returns the longest time that a call may take in this world.
     fn call_time_max(&self) -> Duration {
-        // A command travels to the sequencer, to the followers, and back. A read may wait for another barrier, and for a node's fences. A
-        // disk sync may wait for the sync before it, and for a snapshot.
+        // A command travels to the sequencer, to the followers, and back. A read may wait for
+        // another barrier, and for a node's fences. A disk sync may wait for the sync before it,
+        // and for a snapshot.
         (self.link.delay + self.link.jitter) * 8 + self.sync_time * 4 + SLACK
     }
 
-    /// Makes a minority sick, while all programs keep calling. Fails if a healthy node has to wait for that minority.
+    /// Makes a minority sick, while all programs keep calling. Fails if a healthy node has to wait
+    /// for that minority.
     pub(super) fn limp(&mut self) -> Result<(), String> {
         let all: Vec<u32> = self.peers.iter().copied().collect();
         let count = u32::try_from(all.len()).expect("few nodes");
@@ -86,7 +89,8 @@ impl Run {
         }
         let (start, limit) = (self.now(), self.call_time_max());
         let (mut edges, mut calls) = (self.edges(), VecDeque::new());
-        // Calls are exempt until a sick sequencer has had its time to be replaced. So are calls that wait for the first term.
+        // Calls are exempt until a sick sequencer has had its time to be replaced. So are calls
+        // that wait for the first term.
         let mut exempt_until = start + limit;
         // The exemption is granted at most once for each sick node.
         let mut replaced = BTreeSet::new();

@@ -1,7 +1,9 @@
-//! Runs applications with a leader, shards and replicas on the `Step` engine, under faults that a seed draws.
+//! Runs applications with a leader, shards and replicas on the `Step` engine, under faults that a
+//! seed draws.
 //!
-//! The latencies, disk speeds and times are the same as in the search of `ringwright-turmoil`. That search runs the production code, with
-//! its links, files and handles. This search only runs the sans-IO node, and is many times as fast.
+//! The latencies, disk speeds and times are the same as in the search of `ringwright-turmoil`. That
+//! search runs the production code, with its links, files and handles. This search only runs the
+//! sans-IO node, and is many times as fast.
 
 mod limping;
 
@@ -37,7 +39,8 @@ const MACHINE_FAULTS: &[Kind] = &[
     Kind::DroppedHandles,
     Kind::Resize,
 ];
-/// The faults of disks and applications. They leave the nodes and the network alone, so they must not make any lease expire.
+/// The faults of disks and applications. They leave the nodes and the network alone, so they must
+/// not make any lease expire.
 const HARMLESS_TO_LEASES: &[Kind] = &[
     Kind::SlowDisk,
     Kind::FullDisk,
@@ -73,7 +76,8 @@ const LENGTHS: [u64; 4] = [200, 1500, 8000, 20_000];
 const DELAY_MAX: Duration = Duration::from_millis(200);
 /// The time between two commands of a program.
 const WORK_PERIOD: Duration = Duration::from_millis(300);
-/// The longest time until a cluster without faults serves. It allows for the longest lease, and for the slowest network and disks.
+/// The longest time until a cluster without faults serves. It allows for the longest lease, and for
+/// the slowest network and disks.
 const RECOVERY_MAX: Duration = Duration::from_mins(3);
 
 /// One machine of a run, with the timers of its application and the disks that faults swap in.
@@ -92,7 +96,8 @@ struct TestHost {
     opens_at: Duration,
     /// Its disk from before the faults.
     backup: Disk,
-    /// This machine's disk in a clone of the cluster. The disk is empty unless the run has a fault of [`Kind::Cloned`].
+    /// This machine's disk in a clone of the cluster. The disk is empty unless the run has a fault
+    /// of [`Kind::Cloned`].
     cloned: Disk,
     /// The disks that a fault has taken out, and that are put back when it ends.
     removed_disks: Vec<Disk>,
@@ -134,16 +139,19 @@ struct Run {
     /// True for a cluster that starts from copies of all disks, and so needs an operator's
     /// recovery.
     is_clone: bool,
-    /// True while no lease may expire: the network is fast, and all faults so far were [beside the nodes](HARMLESS_TO_LEASES).
+    /// True while no lease may expire: the network is fast, and all faults so far were [beside the
+    /// nodes](HARMLESS_TO_LEASES).
     must_keep_leases: bool,
-    /// The first node that lost a leadership or shard although no fault justified it, and the reported reason.
+    /// The first node that lost a leadership or shard although no fault justified it, and the
+    /// reported reason.
     deposed: Option<(u32, Loss)>,
 }
 
 /// Runs the schedule of a seed.
 ///
 /// # Errors
-/// If a property is broken, or the cluster doesn't serve after the faults. The text has the world and its faults.
+/// If a property is broken, or the cluster doesn't serve after the faults. The text has the world
+/// and its faults.
 ///
 /// # Panics
 /// If an invariant of a node doesn't hold.
@@ -245,7 +253,8 @@ impl Run {
         self.until_served(&all, LEDGER)
     }
 
-    /// Runs the whole schedule: founding, a slow minority, the random faults, recovery, and finally a majority on its own.
+    /// Runs the whole schedule: founding, a slow minority, the random faults, recovery, and finally
+    /// a majority on its own.
     fn play(&mut self) -> Result<(), String> {
         self.start()?;
         self.limp()?;
@@ -292,7 +301,8 @@ impl Run {
             .collect()
     }
 
-    /// Starts copies of all disks in a second simulation, and keeps those disks once that clone of the cluster serves.
+    /// Starts copies of all disks in a second simulation, and keeps those disks once that clone of
+    /// the cluster serves.
     fn clone_cluster(&mut self) -> Result<(), String> {
         let count = u32::try_from(self.hosts.len()).expect("few nodes");
         let mut clone = Self::new(self.rng.bits(), count);
@@ -319,7 +329,8 @@ impl Run {
             &mut self.rng,
         );
         let mut kinds = swarm(rng, MACHINE_FAULTS, 4);
-        // While a resize has removed a node, the minority is smaller: one of four voters, and none of two.
+        // While a resize has removed a node, the minority is smaller: one of four voters, and none
+        // of two.
         let damaged_max = count as usize / 2 - usize::from(kinds.contains(&Kind::Resize));
         if damaged_max > 0 && rng.chance(750) {
             kinds.extend(swarm(rng, DISK_FAULTS, 3));
@@ -528,7 +539,8 @@ impl Run {
         }
     }
 
-    /// Lets a program issue commands, send its heartbeat, and bring the peers into line with what the operator wants.
+    /// Lets a program issue commands, send its heartbeat, and bring the peers into line with what
+    /// the operator wants.
     fn work(&mut self, node: u32) {
         let (now, seed) = (self.now(), self.rng.bits());
         let last = self.peers.last().copied().unwrap_or(node);
@@ -631,16 +643,17 @@ impl Run {
         }
     }
 
-    /// Returns true if any fault of the run pauses this node. A paused node can't notice that its application hangs, and its lease may
-    /// outlast the pause.
+    /// Returns true if any fault of the run pauses this node. A paused node can't notice that its
+    /// application hangs, and its lease may outlast the pause.
     fn has_paused(&self, node: u32) -> bool {
         self.faults
             .iter()
             .any(|it| it.kind == Kind::Pause && it.host == node)
     }
 
-    /// Returns true if a node's registry has all peers as voters, and none of its commands is under way. In a slow world, a command that
-    /// removes a peer may wait for longer than all faults last.
+    /// Returns true if a node's registry has all peers as voters, and none of its commands is under
+    /// way. In a slow world, a command that removes a peer may wait for longer than all faults
+    /// last.
     fn has_settled_peers(&self, node: u32) -> bool {
         let Some(core) = self
             .world
@@ -656,7 +669,8 @@ impl Run {
                 .is_some_and(|it| it.is_current && it.registry.voters() == self.peers)
     }
 
-    /// Runs until each of these nodes is a voter and has had another command of this replica acknowledged, and some node leads.
+    /// Runs until each of these nodes is a voter and has had another command of this replica
+    /// acknowledged, and some node leads.
     fn until_served(&mut self, nodes: &BTreeSet<u32>, replica: ReplicaId) -> Result<(), String> {
         let end = self.now() + RECOVERY_MAX;
         let writes: BTreeMap<_, _> = nodes

@@ -3,7 +3,8 @@
 //! cuts, backups and restores, in random order. No event destroys a majority's synced data, so
 //! nothing acknowledged may be lost, and the cluster must go on without `recover`.
 //!
-//! `RINGWRIGHT_SCHEDULES` sets the number of seeds, and `RINGWRIGHT_SEED` replays one seed. `RUST_LOG=info` shows the nodes' logs.
+//! `RINGWRIGHT_SCHEDULES` sets the number of seeds, and `RINGWRIGHT_SEED` replays one seed.
+//! `RUST_LOG=info` shows the nodes' logs.
 
 mod program;
 
@@ -103,7 +104,8 @@ struct Life {
     oldest: Release,
     /// True once some host has had the second release, whose backups the first release can't read.
     has_tried_second: bool,
-    /// How many of the next acknowledged numbers are looked for on the disks. Looking for all would take too long.
+    /// How many of the next acknowledged numbers are looked for on the disks. Looking for all would
+    /// take too long.
     audits: u32,
     /// The number of the last directory that a host got in place of its volume.
     last_volume: u32,
@@ -166,7 +168,8 @@ impl Life {
         });
     }
 
-    /// Runs until a condition holds, or for this many milliseconds. Returns true if the condition holds.
+    /// Runs until a condition holds, or for this many milliseconds. Returns true if the condition
+    /// holds.
     fn until(&mut self, millis: u64, holds: impl Fn(&Shared) -> bool) -> bool {
         let end = self.sim.elapsed() + Duration::from_millis(millis);
         while !holds(&self.shared()) && self.sim.elapsed() < end {
@@ -181,7 +184,8 @@ impl Life {
         holds(&self.shared())
     }
 
-    /// Checks that a power failure at this moment would leave the numbers that were just acknowledged on two disks.
+    /// Checks that a power failure at this moment would leave the numbers that were just
+    /// acknowledged on two disks.
     fn audit_disks(&mut self) {
         let numbers = std::mem::take(&mut self.shared().just_acknowledged);
         for number in numbers.into_iter().take(self.audits as usize) {
@@ -504,7 +508,8 @@ impl Life {
             self.pause();
         }
         self.heal_all();
-        // Whatever the second release has done so far, it can be rolled back unless all voters have had it at once.
+        // Whatever the second release has done so far, it can be rolled back unless all voters have
+        // had it at once.
         if self.rng.chance(500) {
             self.cause(Event::Deploy(self.oldest), &self.peers());
         }
@@ -518,7 +523,8 @@ impl Life {
     }
 }
 
-/// Prints the nodes' logs with the simulated time until the result is dropped, if `RUST_LOG` is set.
+/// Prints the nodes' logs with the simulated time until the result is dropped, if `RUST_LOG` is
+/// set.
 fn show_logs() -> Option<impl Sized> {
     EnvFilter::try_from_default_env().ok().map(|filter| {
         let time: fn(&mut Writer<'_>) -> std::fmt::Result = |out| {

@@ -1,4 +1,5 @@
-//! The releases of the program whose life the search simulates, and the record of what its clients were told.
+//! The releases of the program whose life the search simulates, and the record of what its clients
+//! were told.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -85,7 +86,8 @@ pub(super) struct Host {
     pub(super) has_ghost: bool,
     /// True until the program has begun a backup.
     pub(super) wants_backup: bool,
-    /// The result of the last linearizable read: the length of the list, and the count since the migration.
+    /// The result of the last linearizable read: the length of the list, and the count since the
+    /// migration.
     pub(super) read: Option<(usize, u32)>,
     /// The longest list that a local read has shown.
     pub(super) peeked: usize,
@@ -125,9 +127,11 @@ pub(super) struct Shared {
     pub(super) acknowledged: BTreeMap<usize, u64>,
     /// The numbers that were acknowledged in the present step of the simulation.
     pub(super) just_acknowledged: Vec<u64>,
-    /// The last number of the list at each index that a read has returned. A restore doesn't clear this table.
+    /// The last number of the list at each index that a read has returned. A restore doesn't clear
+    /// this table.
     pub(super) indexed: BTreeMap<u64, Option<u64>>,
-    /// The host of the last backup, and the highest position that was acknowledged before that backup began.
+    /// The host of the last backup, and the highest position that was acknowledged before that
+    /// backup began.
     pub(super) backup: Option<(u32, usize)>,
     /// The violations so far.
     pub(super) mistakes: BTreeSet<&'static str>,

@@ -1,8 +1,9 @@
 //! Clients of a key-value store: `load map|etcd ADDRESS:PORT,… CLIENTS SECONDS set|get|gap`.
 //!
-//! With `set` and `get`, each client has its own connection and sends one request at a time. Prints answers per second, and the median
-//! and the 99th percentile of the time to an answer in microseconds. With `gap`, a write starts every 10 ms regardless of
-//! the others; prints the longest time without an acknowledged one in milliseconds.
+//! With `set` and `get`, each client has its own connection and sends one request at a time. Prints
+//! answers per second, and the median and the 99th percentile of the time to an answer in
+//! microseconds. With `gap`, a write starts every 10 ms regardless of the others; prints the
+//! longest time without an acknowledged one in milliseconds.
 
 mod measure;
 

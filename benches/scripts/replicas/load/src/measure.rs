@@ -1,6 +1,7 @@
 //! Generates the load for `python3 benches/scripts/replicas`, and prints its rate and latency.
 //!
-//! Every store gets the same load from here, whether over TCP or in its own process. The programs include this file by its path.
+//! Every store gets the same load from here, whether over TCP or in its own process. The programs
+//! include this file by its path.
 #![allow(dead_code, reason = "each program uses a part")]
 
 use std::error::Error;
@@ -29,7 +30,8 @@ fn next(random: &mut u64) -> u64 {
     *random % KEYS
 }
 
-/// Prints answers per second, and the median and the 99th percentile of the time to an answer in microseconds.
+/// Prints answers per second, and the median and the 99th percentile of the time to an answer in
+/// microseconds.
 pub async fn load(clients: Vec<impl Ask>, time: Duration, writes: bool) -> Result<(), Failure> {
     let mut running = Vec::new();
     let begin = Instant::now() + Duration::from_millis(200);
@@ -73,7 +75,8 @@ pub async fn fill(clients: Vec<impl Ask>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Measures a store in this process: prints a line each for the writes and the reads of many clients, then of one.
+/// Measures a store in this process: prints a line each for the writes and the reads of many
+/// clients, then of one.
 pub async fn all<C: Ask + Clone>(
     nodes: &[C],
     clients: usize,

@@ -8,15 +8,18 @@ use ringwright_conf::term::Outcome;
 use crate::daemons::Transport;
 use crate::lab;
 
-/// Measure how long rings of real daemons take to reform, with ringwright and, if installed, corosync in turn
+/// Measure how long rings of real daemons take to reform, with ringwright and, if installed,
+/// corosync in turn
 ///
-/// Requires root: creates hosts in network namespaces on one bridge, and removes them afterwards. Each host runs a daemon with
-/// the same corosync.conf. In each repeat, first ringwright and then corosync boots, a member leaves by SIGTERM and rejoins, one
-/// is killed by SIGKILL and rejoins, and one is disconnected at its bridge port and reconnected.
+/// Requires root: creates hosts in network namespaces on one bridge, and removes them afterwards.
+/// Each host runs a daemon with the same corosync.conf. In each repeat, first ringwright and then
+/// corosync boots, a member leaves by SIGTERM and rejoins, one is killed by SIGKILL and rejoins,
+/// and one is disconnected at its bridge port and reconnected.
 ///
-/// Times are taken from the traffic on the bridge, by the kernel's timestamps, in the same way for both programs: from just
-/// before the signal, start or port change until the last remaining member has sent its first regular message on the new
-/// ring, which it does once it has installed it. Starts include loading the program.
+/// Times are taken from the traffic on the bridge, by the kernel's timestamps, in the same way for
+/// both programs: from just before the signal, start or port change until the last remaining member
+/// has sent its first regular message on the new ring, which it does once it has installed it.
+/// Starts include loading the program.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -39,7 +42,8 @@ pub(crate) struct Lab {
     /// `totem.token_coefficient`, ms for each node beyond two
     #[arg(long, value_name = "MS", default_value = "650")]
     token_coefficient: u32,
-    /// Let ringwright wait as long as corosync (`failure_detection: patient`) instead of detecting failures fast
+    /// Let ringwright wait as long as corosync (`failure_detection: patient`) instead of detecting
+    /// failures fast
     #[arg(long)]
     patient: bool,
     /// Seed for the choice of nodes and delays

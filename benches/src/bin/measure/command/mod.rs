@@ -1,4 +1,5 @@
-//! The command line of `measure`. The help text of each benchmark is on its own type; a doc comment on a variant would replace it.
+//! The command line of `measure`. The help text of each benchmark is on its own type; a doc comment
+//! on a variant would replace it.
 
 mod lab;
 mod throughput;

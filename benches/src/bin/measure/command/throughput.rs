@@ -1,4 +1,5 @@
-//! The options and help text of `measure throughput`, and the hidden command `measure load` that it runs on the sending hosts.
+//! The options and help text of `measure throughput`, and the hidden command `measure load` that it
+//! runs on the sending hosts.
 //!
 //! The measurement is in `crate::throughput`.
 
@@ -12,16 +13,21 @@ use ringwright_totem::{NodeId, PAYLOAD_MAX};
 use crate::daemons::Transport;
 use crate::throughput::{self, load, plain};
 
-/// Measure how much nodes of a ring can send, and how soon, with ringwright and, if installed, corosync in turn
+/// Measure how much nodes of a ring can send, and how soon, with ringwright and, if installed,
+/// corosync in turn
 ///
-/// Requires root: creates hosts in network namespaces on one bridge, and removes them afterwards. In each repeat, one ring after
-/// another is started, and a process on its first host sends messages of each size as fast as they are accepted, like
-/// corosync's cpgbench. Messages are counted once they are delivered on that host. Then it sends at half that rate, and measures the
-/// time from sending to delivery. The throughput of plain UDP between the same hosts is the limit for all. The rings are:
+/// Requires root: creates hosts in network namespaces on one bridge, and removes them afterwards.
+/// In each repeat, one ring after another is started, and a process on its first host sends
+/// messages of each size as fast as they are accepted, like corosync's cpgbench. Messages are
+/// counted once they are delivered on that host. Then it sends at half that rate, and measures the
+/// time from sending to delivery. The throughput of plain UDP between the same hosts is the limit
+/// for all. The rings are:
 ///
-/// corosync: corosync daemons, and a process that sends and receives through libcpg, compiled on this machine.
+/// corosync: corosync daemons, and a process that sends and receives through libcpg, compiled on
+/// this machine.
 ///
-/// ringwright: a process that embeds the node, sends and receives; ringwright daemons on the other hosts.
+/// ringwright: a process that embeds the node, sends and receives; ringwright daemons on the other
+/// hosts.
 ///
 /// client: ringwright daemons, and the process that uses libcpg.
 ///
@@ -39,7 +45,8 @@ pub(crate) struct Throughput {
     /// Number of nodes that send at the same time
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u32).range(1..=64))]
     senders: u32,
-    /// Send each packet of 1,500 bytes by itself, as between machines; otherwise the kernel merges them
+    /// Send each packet of 1,500 bytes by itself, as between machines; otherwise the kernel merges
+    /// them
     #[arg(long)]
     no_offload: bool,
     /// Transport of all nodes

@@ -1,7 +1,8 @@
 //! `measure lab`: measures how long rings of real daemons take to form again after a fault.
 //!
-//! It alternates between ringwright and corosync on the same temporary hosts. The module `round` applies the faults, `wire` detects each
-//! new ring from the traffic, and `show` presents the times.
+//! It alternates between ringwright and corosync on the same temporary hosts. The module `round`
+//! applies the faults, `wire` detects each new ring from the traffic, and `show` presents the
+//! times.
 
 mod round;
 mod show;

@@ -1,4 +1,5 @@
-//! One round of `measure lab`: a cluster of one program boots, and then goes through each fault once.
+//! One round of `measure lab`: a cluster of one program boots, and then goes through each fault
+//! once.
 //!
 //! The time of each step is taken from the traffic that the module `wire` observes.
 
@@ -60,7 +61,8 @@ impl<'a> Round<'a> {
         })
     }
 
-    /// Runs every fault once. `report` gets the time that each took, or `None` if the ring did not form, which ends the round.
+    /// Runs every fault once. `report` gets the time that each took, or `None` if the ring did not
+    /// form, which ends the round.
     pub(super) fn run(
         mut self,
         report: &mut dyn FnMut(Scenario, Option<Duration>),
@@ -104,7 +106,8 @@ impl<'a> Round<'a> {
                 return Ok(None);
             }
             if gone == Scenario::Cut {
-                // The isolated node needs time to form its own ring, too, which the bridge doesn't see.
+                // The isolated node needs time to form its own ring, too, which the bridge doesn't
+                // see.
                 self.wire.watch_for(self.timing.consensus() / 4);
             } else {
                 self.hosts.wait(one);

@@ -1,8 +1,9 @@
 //! Watches the frames on the bridge: which rings are proposed, and which nodes have installed them.
 //!
-//! This works for any program that speaks Totem. A commit token names the members of a proposed ring. Once a node has
-//! installed that ring, its services synchronise their state, so it sends a regular message on the new ring. (Messages of an
-//! old ring are retransmitted before that, but marked.)
+//! This works for any program that speaks Totem. A commit token names the members of a proposed
+//! ring. Once a node has installed that ring, its services synchronise their state, so it sends a
+//! regular message on the new ring. (Messages of an old ring are retransmitted before that, but
+//! marked.)
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -69,7 +70,8 @@ pub(super) struct Wire {
 }
 
 impl Wire {
-    /// Listens to all ports in a network namespace until dropped. With a key, reads what knet carries.
+    /// Listens to all ports in a network namespace until dropped. With a key, reads what knet
+    /// carries.
     pub(super) fn listen(namespace: &str, key: Option<&Key>) -> Result<Self, Failure> {
         let knet = key.map(Opener::new);
         let file = File::open(format!("/run/netns/{namespace}"))?;
@@ -100,8 +102,9 @@ impl Wire {
         while self.take(until) {}
     }
 
-    /// Waits until all of `members` have installed the same ring, with no other members, after `since`. Returns when the last
-    /// did, or `None` if that hasn't happened by `limit` or `stop` is set.
+    /// Waits until all of `members` have installed the same ring, with no other members, after
+    /// `since`. Returns when the last did, or `None` if that hasn't happened by `limit` or `stop`
+    /// is set.
     pub(super) fn wait_for_ring(
         &mut self,
         members: &[u32],
@@ -206,7 +209,8 @@ fn receive(socket: &OwnedFd, buffer: &mut [u8]) -> Option<(usize, SystemTime)> {
     Some((received.bytes, stamped.unwrap_or_else(SystemTime::now)))
 }
 
-/// Decodes a frame if it shows the progress of a ring. A frame is seen at each port that it passes; one is enough.
+/// Decodes a frame if it shows the progress of a ring. A frame is seen at each port that it passes;
+/// one is enough.
 fn read(frame: &[u8], opener: Option<&mut Opener>) -> Option<(RingId, Progress)> {
     let packet = SlicedPacket::from_ethernet(frame).ok()?;
     let Some(TransportSlice::Udp(udp)) = packet.transport else {
@@ -231,7 +235,8 @@ fn read(frame: &[u8], opener: Option<&mut Opener>) -> Option<(RingId, Progress)>
     }
 }
 
-/// Decrypts a knet packet, and returns its message. Fragments are ignored, because the frames of interest fit into one packet.
+/// Decrypts a knet packet, and returns its message. Fragments are ignored, because the frames of
+/// interest fit into one packet.
 fn decrypt_message(datagram: &[u8], opener: &mut Opener) -> Option<Bytes> {
     let mut bytes = datagram.to_vec();
     let packet = opener.open(&mut bytes)?;

@@ -1,4 +1,5 @@
-//! `measure distance`: measures how long a message and a replicated write take as the round trip between hosts grows.
+//! `measure distance`: measures how long a message and a replicated write take as the round trip
+//! between hosts grows.
 //!
 //! Messages are compared with corosync, and writes with etcd.
 
@@ -22,13 +23,16 @@ const PAUSE: f64 = 1.0;
 /// The duration of the messages, and of the writes on each host, in seconds.
 const SECONDS: u32 = 2;
 
-/// Measure messages and writes between distant hosts, with ringwright and, if installed, corosync and etcd in turn
+/// Measure messages and writes between distant hosts, with ringwright and, if installed, corosync
+/// and etcd in turn
 ///
-/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces behind a switch that
-/// delays every packet. A message of 64 bytes goes through libcpg and encrypted knet; the next one leaves when all hosts have it.
+/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network
+/// namespaces behind a switch that delays every packet. A message of 64 bytes goes through libcpg
+/// and encrypted knet; the next one leaves when all hosts have it.
 ///
-/// A write goes over HTTP to a store on its client's own host, and is answered when a majority has it on disk: a replica of
-/// ringwright, or etcd with its defaults. Each host takes its turn with a first write after a pause, and then repeated ones.
+/// A write goes over HTTP to a store on its client's own host, and is answered when a majority has
+/// it on disk: a replica of ringwright, or etcd with its defaults. Each host takes its turn with a
+/// first write after a pause, and then repeated ones.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -103,7 +107,8 @@ fn measure(site: &mut Site<'_>, add: RecordFigure<'_>) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Starts a ring, and returns the median seconds until a message has reached all other hosts; `None` if that fails.
+/// Starts a ring, and returns the median seconds until a message has reached all other hosts;
+/// `None` if that fails.
 fn measure_message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>, Failure> {
     let (all, since) = (site.hosts.nodes(), now());
     all.iter().try_for_each(|&node| site.start(node, program))?;
@@ -117,8 +122,8 @@ fn measure_message(site: &mut Site<'_>, program: Program) -> Result<Option<f64>,
         .map(|it| it.seconds))
 }
 
-/// Starts a store on each host with the command line from `words`, and measures writes on each. `name` gives the label for the store that a
-/// client is connected to.
+/// Starts a store on each host with the command line from `words`, and measures writes on each.
+/// `name` gives the label for the store that a client is connected to.
 fn measure_writes(
     site: &mut Site<'_>,
     words: &dyn Fn(u32) -> Vec<String>,

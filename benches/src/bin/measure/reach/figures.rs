@@ -1,6 +1,8 @@
-//! Collects the measurements of `measure scale` and `measure distance`, and presents them as a table, a chart and JSON.
+//! Collects the measurements of `measure scale` and `measure distance`, and presents them as a
+//! table, a chart and JSON.
 //!
-//! Each measurement belongs to one program and to one value of the benchmark's variable, such as the number of nodes.
+//! Each measurement belongs to one program and to one value of the benchmark's variable, such as
+//! the number of nodes.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -123,7 +125,8 @@ impl Figures {
         distinct(self.all.iter().map(|it| it.at))
     }
 
-    /// Returns the results of one measurement: `None` if it wasn't attempted, and `Some(None)` if it never succeeded.
+    /// Returns the results of one measurement: `None` if it wasn't attempted, and `Some(None)` if
+    /// it never succeeded.
     #[expect(clippy::option_option, reason = "see above")]
     fn sample(&self, what: &str, program: &str, at: u32) -> Option<Option<Sample>> {
         let is_it = |it: &&Figure| it.what == what && it.program == program && it.at == at;

@@ -1,6 +1,8 @@
-//! `measure scale`: measures the cost of a membership change, an idle ring and a single message as a cluster grows.
+//! `measure scale`: measures the cost of a membership change, an idle ring and a single message as
+//! a cluster grows.
 //!
-//! It runs real daemons of ringwright and corosync on the hosts of `site`, and counts time and packets.
+//! It runs real daemons of ringwright and corosync on the hosts of `site`, and counts time and
+//! packets.
 
 use std::process::ExitCode;
 
@@ -13,19 +15,22 @@ use crate::daemons::Program;
 
 /// The time limit for one change of the ring, in seconds.
 const LIMIT: f64 = 120.0;
-/// The seconds over which an idle ring is measured, and by default a ring with five messages a second.
+/// The seconds over which an idle ring is measured, and by default a ring with five messages a
+/// second.
 const SECONDS: u32 = 10;
 /// The mean pause between two of these messages.
 const PAUSE_MS: u32 = 200;
 
-/// Measure what large rings of real daemons cost, with ringwright and, if installed, corosync in turn
+/// Measure what large rings of real daemons cost, with ringwright and, if installed, corosync in
+/// turn
 ///
-/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces, whose daemons use
-/// encrypted knet, corosync's default timers, and no real-time priority; ringwright detects failures fast. All nodes start, idle, and
-/// carry five messages a second of one sender. Then one is killed, returns, and is cut off.
+/// Requires root, a C compiler and the headers of libcpg and libquorum. Creates hosts in network
+/// namespaces, whose daemons use encrypted knet, corosync's default timers, and no real-time
+/// priority; ringwright detects failures fast. All nodes start, idle, and carry five messages a
+/// second of one sender. Then one is killed, returns, and is cut off.
 ///
-/// A time ends when the last member has synchronised its services on the new ring. Packets are those of all hosts, of any protocol,
-/// until a second later.
+/// A time ends when the last member has synchronised its services on the new ring. Packets are
+/// those of all hosts, of any protocol, until a second later.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -42,7 +47,8 @@ pub(crate) struct Scale {
     /// Seconds with five messages a second, in which new rings are counted; at least 1
     #[arg(long, value_name = "SECONDS", default_value_t = SECONDS, value_parser = clap::value_parser!(u32).range(1..))]
     steady: u32,
-    /// Also restart all daemons in turn, while each node is in two groups that exchange state at every change, as in Proxmox VE
+    /// Also restart all daemons in turn, while each node is in two groups that exchange state at
+    /// every change, as in Proxmox VE
     #[arg(long)]
     rolling: bool,
     #[command(flatten)]
@@ -142,7 +148,8 @@ impl Trial<'_, '_> {
         Ok(())
     }
 
-    /// Waits until the last change no longer affects the timeouts. Like any slow rotation of the token, it lengthens them for a while.
+    /// Waits until the last change no longer affects the timeouts. Like any slow rotation of the
+    /// token, it lengthens them for a while.
     fn settle(&self) -> Result<(), Failure> {
         self.site.bench.sleep(f64::from(self.nodes) / 4.0)
     }
@@ -187,7 +194,8 @@ impl Trial<'_, '_> {
         Ok(())
     }
 
-    /// Sends five messages a second, and records the time and packets of each, and the new rings meanwhile.
+    /// Sends five messages a second, and records the time and packets of each, and the new rings
+    /// meanwhile.
     fn send_messages(&mut self, seconds: u32) -> Result<(), Failure> {
         self.announce("five messages a second");
         let since = now();

@@ -1,7 +1,8 @@
 //! The hosts on which `measure scale`, `distance` and `sick` run, and the helper processes on them.
 //!
-//! The helper is the C program `probe.c`, which is compiled on the spot. It uses libcpg and libquorum to watch the membership and to send
-//! messages, so it treats ringwright and corosync alike. It can also act as a switch that delays frames.
+//! The helper is the C program `probe.c`, which is compiled on the spot. It uses libcpg and
+//! libquorum to watch the membership and to send messages, so it treats ringwright and corosync
+//! alike. It can also act as a switch that delays frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -72,7 +73,8 @@ impl Bench {
         })
     }
 
-    /// Says what is measured next: beside the bar, or on a line of its own where there is no terminal.
+    /// Says what is measured next: beside the bar, or on a line of its own where there is no
+    /// terminal.
     pub(super) fn announce(&self, step: String) {
         if self.bar.is_hidden() {
             eprintln!("{step}");
@@ -147,7 +149,8 @@ pub(super) struct MessageCost {
 pub(super) struct Site<'a> {
     /// The state shared with the other clusters of this run.
     pub(super) bench: &'a Bench,
-    /// The running probes, by host and subcommand. This field comes before `hosts`, so that they are killed before the hosts are removed.
+    /// The running probes, by host and subcommand. This field comes before `hosts`, so that they
+    /// are killed before the hosts are removed.
     probes: BTreeMap<(u32, &'static str), Process>,
     /// The probe that forwards and delays all frames; `None` without a delay.
     switch: Option<Process>,
@@ -200,7 +203,8 @@ impl<'a> Site<'a> {
         Ok(())
     }
 
-    /// Delays only the frames from and to `node`; with 0, no frames. The site must have been created with a round trip.
+    /// Delays only the frames from and to `node`; with 0, no frames. The site must have been
+    /// created with a round trip.
     pub(super) fn set_far(&self, node: u32) -> Result<(), Failure> {
         let switch = self.switch.as_ref().and_then(|it| it.0.stdin.as_ref());
         let mut switch = switch.expect("the site has a round trip");
@@ -303,8 +307,8 @@ impl<'a> Site<'a> {
         ringwright_run::bench::sample::float(rings.len() as u64)
     }
 
-    /// Waits until the probes of a `kind` on these nodes agree that they, and no others, are together. Returns the seconds from
-    /// `since` until then; `None` after `limit` seconds.
+    /// Waits until the probes of a `kind` on these nodes agree that they, and no others, are
+    /// together. Returns the seconds from `since` until then; `None` after `limit` seconds.
     pub(super) fn until_together(
         &self,
         kind: &str,
@@ -328,8 +332,9 @@ impl<'a> Site<'a> {
         Ok(None)
     }
 
-    /// Sends small messages from the middle node for `seconds`. Each is sent, on average, `pause_ms` after all `listeners` had the previous
-    /// one. Returns `None` if a message takes a minute.
+    /// Sends small messages from the middle node for `seconds`. Each is sent, on average,
+    /// `pause_ms` after all `listeners` had the previous one. Returns `None` if a message takes a
+    /// minute.
     pub(super) fn send_messages(
         &mut self,
         listeners: &[u32],
@@ -364,7 +369,8 @@ impl<'a> Site<'a> {
             }))
     }
 
-    /// Returns the node in the middle of the ring, which the benchmarks use as the sender and as the node that fails.
+    /// Returns the node in the middle of the ring, which the benchmarks use as the sender and as
+    /// the node that fails.
     pub(super) fn middle_node(&self) -> u32 {
         let nodes = self.hosts.nodes();
         nodes[nodes.len() / 2]

@@ -1,7 +1,7 @@
 //! A minimal replicated store on ringwright, and an HTTP client for it.
 //!
-//! `measure distance` and `measure sick` compare writes to it with writes to etcd. It answers the same two requests as etcd's
-//! JSON gateway, so one client serves for both.
+//! `measure distance` and `measure sick` compare writes to it with writes to etcd. It answers the
+//! same two requests as etcd's JSON gateway, so one client serves for both.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
@@ -53,7 +53,8 @@ pub(crate) struct Store {
     nodes: u32,
 }
 
-/// Carries out a request, and returns the answer as etcd would give it; `None` if the request has failed.
+/// Carries out a request, and returns the answer as etcd would give it; `None` if the request has
+/// failed.
 async fn answer(replica: &Replica<Register>, me: u32, body: String) -> Option<String> {
     if body == PUT {
         replica.apply(body.into_bytes()).await.ok()?;

@@ -1,6 +1,8 @@
-//! The load generator of `measure throughput`: it embeds a node, joins the ring, and sends messages as fast as they are accepted.
+//! The load generator of `measure throughput`: it embeds a node, joins the ring, and sends messages
+//! as fast as they are accepted.
 //!
-//! The benchmark starts it on a host through the hidden command `measure load`, and reads its output.
+//! The benchmark starts it on a host through the hidden command `measure load`, and reads its
+//! output.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -46,8 +48,8 @@ pub(crate) struct Load {
     pub(crate) rate: Option<f64>,
 }
 
-/// Sends messages, and prints `size messages seconds median p99` for each size: first as many as are accepted, then half as many to
-/// measure the time from sending to delivery, in microseconds.
+/// Sends messages, and prints `size messages seconds median p99` for each size: first as many as
+/// are accepted, then half as many to measure the time from sending to delivery, in microseconds.
 pub(crate) fn run(load: &Load) -> Outcome {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -120,8 +122,8 @@ impl Sent {
     }
 }
 
-/// Sends messages and waits until all are delivered to this process: as many as the node accepts, or `rate` per second. Latencies
-/// are only measured at a given rate.
+/// Sends messages and waits until all are delivered to this process: as many as the node accepts,
+/// or `rate` per second. Latencies are only measured at a given rate.
 async fn send(
     node: &NodeHandle,
     size: usize,
@@ -146,7 +148,8 @@ async fn send(
                     ticks.tick().await;
                     burst = time::Instant::now();
                 }
-                // Latency counts from when the message was due, so it includes waiting for space in the node's queue.
+                // Latency counts from when the message was due, so it includes waiting for space in
+                // the node's queue.
                 let due = start + Duration::from_secs_f64(float(accepted.get()) / rate);
                 in_flight.borrow_mut().push_back(due.max(burst));
             }

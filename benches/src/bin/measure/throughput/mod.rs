@@ -1,7 +1,8 @@
-//! `measure throughput`: measures the message rate and latency of rings of real daemons, ringwright's and corosync's in turn.
+//! `measure throughput`: measures the message rate and latency of rings of real daemons,
+//! ringwright's and corosync's in turn.
 //!
-//! The load comes from a C client of libcpg, or from the module `load`, which embeds a node. The module `plain` measures raw UDP between
-//! the same hosts as the upper limit.
+//! The load comes from a C client of libcpg, or from the module `load`, which embeds a node. The
+//! module `plain` measures raw UDP between the same hosts as the upper limit.
 
 pub(crate) mod load;
 pub(crate) mod plain;
@@ -213,7 +214,8 @@ fn measure_plain_udp(options: &Options, hosts: &Daemons) -> Result<f64, Failure>
     sent?.trim().parse().map_err(Failure::new)
 }
 
-/// Returns the words that run a program with real-time priority. Like the daemons, a node does without it where it isn't permitted.
+/// Returns the words that run a program with real-time priority. Like the daemons, a node does
+/// without it where it isn't permitted.
 fn real_time() -> &'static [&'static str] {
     const WORDS: &[&str] = &["chrt", "--rr", "1"];
     let trial = Command::new(WORDS[0])
@@ -292,7 +294,8 @@ fn parse_result_line(line: &str, ring: Ring, repeat: u32) -> Result<Run, Failure
     })
 }
 
-/// Compiles the libcpg client. Returns `None`, with a message, if corosync or the compiler is not installed.
+/// Compiles the libcpg client. Returns `None`, with a message, if corosync or the compiler is not
+/// installed.
 fn libcpg_client(dir: &TempDir) -> Option<PathBuf> {
     let (source, program) = (dir.path().join("client.c"), dir.path().join("client"));
     let compiled = std::fs::write(&source, include_str!("client.c")).is_ok()

@@ -1,7 +1,7 @@
 //! Measures plain UDP from one host to all others, as the upper limit for `measure throughput`.
 //!
-//! The sender uses no protocol, and the receivers only count bytes and report their sum in a receipt. The bytes in flight to each receiver
-//! are limited, so that its buffers don't overflow.
+//! The sender uses no protocol, and the receivers only count bytes and report their sum in a
+//! receipt. The bytes in flight to each receiver are limited, so that its buffers don't overflow.
 
 use std::io::{self, ErrorKind, IoSliceMut};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
@@ -49,7 +49,8 @@ impl Socket {
     }
 }
 
-/// Counts the bytes received, and reports the sum to the sender after each system call. Runs until it is killed.
+/// Counts the bytes received, and reports the sum to the sender after each system call. Runs until
+/// it is killed.
 pub(crate) fn count() -> io::Result<()> {
     let Socket { socket, state } = &Socket::bind()?;
     let mut buffers = vec![0; BATCH_SIZE << 16];
@@ -94,7 +95,8 @@ struct Receiver {
     last_receipt: Instant,
 }
 
-/// Sends to hosts 2 to `nodes` for some seconds. Returns the lowest rate at which one of them received, in bytes per second.
+/// Sends to hosts 2 to `nodes` for some seconds. Returns the lowest rate at which one of them
+/// received, in bytes per second.
 pub(crate) fn send(nodes: u32, seconds: u32) -> io::Result<f64> {
     let own = Socket::bind()?;
     let start = Instant::now();

@@ -1,4 +1,5 @@
-//! The lint rules for the parser's warnings: settings that corosync accepts, but that have no effect or an unexpected one.
+//! The lint rules for the parser's warnings: settings that corosync accepts, but that have no
+//! effect or an unexpected one.
 
 use super::warning_rule;
 use crate::lint::fix;

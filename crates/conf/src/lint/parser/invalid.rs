@@ -1,4 +1,5 @@
-//! The lint rules for the parser's semantic errors: files that are well-formed, but with which corosync 3.1.7 does not start.
+//! The lint rules for the parser's semantic errors: files that are well-formed, but with which
+//! corosync 3.1.7 does not start.
 
 use super::error_rule;
 use crate::lint::rule::Rule;

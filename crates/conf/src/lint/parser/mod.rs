@@ -1,6 +1,7 @@
 //! Lint rules that wrap the parser's diagnostics, one rule per diagnostic code.
 //!
-//! These rules have no check of their own. They give each code a summary, an explanation, a remedy, and sometimes an automatic fix.
+//! These rules have no check of their own. They give each code a summary, an explanation, a remedy,
+//! and sometimes an automatic fix.
 
 mod ignored;
 mod invalid;
@@ -13,7 +14,8 @@ pub(super) use syntax::SYNTAX;
 use super::rule::{Check, Rule};
 use crate::Severity;
 
-/// Creates a rule for an error. All versions of corosync have the same grammar; the behaviour was observed with 3.1.7.
+/// Creates a rule for an error. All versions of corosync have the same grammar; the behaviour was
+/// observed with 3.1.7.
 const fn error_rule(
     name: &'static str,
     summary: &'static str,
@@ -33,7 +35,8 @@ const fn error_rule(
 }
 
 impl Rule {
-    /// Raises the rule's severity to an error. This is for parser warnings that keep one particular node from starting.
+    /// Raises the rule's severity to an error. This is for parser warnings that keep one particular
+    /// node from starting.
     const fn into_error(self) -> Self {
         Self {
             severity: Severity::Error,

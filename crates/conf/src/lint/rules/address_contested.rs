@@ -1,4 +1,5 @@
-//! Lint rule `address-contested`: a node uses an address that the hypervisor or a DHCP server often has on a host-only network.
+//! Lint rule `address-contested`: a node uses an address that the hypervisor or a DHCP server often
+//! has on a host-only network.
 
 use std::net::IpAddr;
 

@@ -34,7 +34,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             ids.entry(address).or_default().insert(id);
         }
     }
-    // If this address has another id in another file, the rule `nodeid-differs` reports the problem.
+    // If this address has another id in another file, the rule `nodeid-differs` reports the
+    // problem.
     let swapped = |entry: &FileValue| {
         ids.get(entry.value.as_str())
             .is_some_and(|ids| ids.len() > 1)
@@ -46,7 +47,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
             Some((node.id?, place, address.to_owned()))
         });
         for (id, values) in addresses {
-            // Some files have a host name and others an address. The name may resolve to that address, so they can't be compared.
+            // Some files have a host name and others an address. The name may resolve to that
+            // address, so they can't be compared.
             let names = values
                 .iter()
                 .filter(|entry| entry.value.parse::<IpAddr>().is_err());

@@ -1,4 +1,5 @@
-//! Lint rule `address-everywhere`: a node uses an address that every machine has, so that it only reaches itself.
+//! Lint rule `address-everywhere`: a node uses an address that every machine has, so that it only
+//! reaches itself.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -44,7 +45,8 @@ fn same_own_address(cluster: &ClusterConfigs, found: &mut Findings) {
     let mut own = cluster.configs().filter_map(|(file, config)| {
         let text = config.totem.interface.bindnetaddr.as_deref()?;
         let address: IpAddr = text.parse().ok()?;
-        // A network address in `bindnetaddr` is rightly the same in all files, so only node addresses count.
+        // A network address in `bindnetaddr` is rightly the same in all files, so only node
+        // addresses count.
         let is_host = config
             .nodes
             .iter()

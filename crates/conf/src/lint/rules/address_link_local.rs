@@ -1,4 +1,5 @@
-//! Lint rule `address-link-local`: a node has a link-local IPv6 address, whose interface corosync ignores. It is reported once per file.
+//! Lint rule `address-link-local`: a node has a link-local IPv6 address, whose interface corosync
+//! ignores. It is reported once per file.
 
 use std::net::IpAddr;
 

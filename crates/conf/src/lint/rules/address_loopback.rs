@@ -1,5 +1,5 @@
-//! Lint rule `address-loopback`: a node has a loopback address, at which no other node can reach it. If all addresses are on the loopback
-//! interface, the rule `loopback-only` applies instead.
+//! Lint rule `address-loopback`: a node has a loopback address, at which no other node can reach
+//! it. If all addresses are on the loopback interface, the rule `loopback-only` applies instead.
 
 use std::net::IpAddr;
 

@@ -1,4 +1,5 @@
-//! Lint rule `address-not-here`: the nodelist entry of the local host has an address that none of its interfaces has.
+//! Lint rule `address-not-here`: the nodelist entry of the local host has an address that none of
+//! its interfaces has.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `address-read`: an IPv4 address is parsed differently than it looks, for example as octal.
+//! Lint rule `address-read`: an IPv4 address is parsed differently than it looks, for example as
+//! octal.
 
 use std::net::IpAddr;
 

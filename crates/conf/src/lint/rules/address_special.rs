@@ -1,4 +1,5 @@
-//! Lint rule `address-special`: a node has an address that cannot belong to a single machine, such as a multicast address.
+//! Lint rule `address-special`: a node has an address that cannot belong to a single machine, such
+//! as a multicast address.
 
 use std::net::IpAddr;
 

@@ -31,8 +31,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// Returns true if `text` is neither an address nor a possible host name. A name that did resolve is always accepted, because /etc/hosts
-/// may contain unusual names such as `node.1`.
+/// Returns true if `text` is neither an address nor a possible host name. A name that did resolve
+/// is always accepted, because /etc/hosts may contain unusual names such as `node.1`.
 pub(super) fn is_unusable(cluster: &ClusterConfigs, text: &str) -> bool {
     let known = cluster.lookup(text).is_some_and(|found| !found.is_empty());
     let numbers = text.bytes().all(|b| b.is_ascii_digit() || b == b'.');

@@ -1,4 +1,5 @@
-//! Lint rule `cluster-name-differs`: the files of different nodes have different values of `cluster_name`.
+//! Lint rule `cluster-name-differs`: the files of different nodes have different values of
+//! `cluster_name`.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 

@@ -1,4 +1,5 @@
-//! Lint rule `config-differs`: the files of different nodes differ in a key that no more specific rule compares.
+//! Lint rule `config-differs`: the files of different nodes differ in a key that no more specific
+//! rule compares.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Lint rule `config-version-differs`: a node's file has a lower `config_version` than another's, so that its corosync exits.
+//! Lint rule `config-version-differs`: a node's file has a lower `config_version` than another's,
+//! so that its corosync exits.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 

@@ -1,4 +1,5 @@
-//! Lint rule `consensus-short`: the consensus timeout can expire before all nodes have noticed that the token is lost.
+//! Lint rule `consensus-short`: the consensus timeout can expire before all nodes have noticed that
+//! the token is lost.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

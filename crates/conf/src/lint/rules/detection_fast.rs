@@ -1,4 +1,5 @@
-//! Lint rule `detection-fast`: the file forces fast failure detection, even while clients that fence a paused node are running.
+//! Lint rule `detection-fast`: the file forces fast failure detection, even while clients that
+//! fence a paused node are running.
 
 use ringwright_totem::ring::FailureDetection;
 

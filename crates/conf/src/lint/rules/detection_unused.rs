@@ -1,4 +1,5 @@
-//! Lint rule `detection-unused`: the file tunes fast failure detection, but its other keys select corosync's timeouts (`patient`).
+//! Lint rule `detection-unused`: the file tunes fast failure detection, but its other keys select
+//! corosync's timeouts (`patient`).
 
 use ringwright_totem::ring::keys::TIMING_KEYS;
 

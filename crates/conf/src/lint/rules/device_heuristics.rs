@@ -1,4 +1,5 @@
-//! Lint rule `device-heuristics`: corosync-qdevice never runs a heuristic that the file has. Seen with corosync-qdevice 3.0.3.
+//! Lint rule `device-heuristics`: corosync-qdevice never runs a heuristic that the file has. Seen
+//! with corosync-qdevice 3.0.3.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `device-on-member`: the server of the quorum device runs on a cluster member, so that both fail together.
+//! Lint rule `device-on-member`: the server of the quorum device runs on a cluster member, so that
+//! both fail together.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Node;

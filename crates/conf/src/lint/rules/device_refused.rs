@@ -1,4 +1,5 @@
-//! Lint rule `device-refused`: the settings of the quorum device are incomplete or invalid, so that corosync-qdevice does not start.
+//! Lint rule `device-refused`: the settings of the quorum device are incomplete or invalid, so that
+//! corosync-qdevice does not start.
 
 use super::device_votes::ffsplit_error;
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};

@@ -53,7 +53,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// Checks that the device and every node have one vote if ffsplit is used. Returns the key, message and suggested fix.
+/// Checks that the device and every node have one vote if ffsplit is used. Returns the key, message
+/// and suggested fix.
 pub(super) fn ffsplit_error(config: &Config) -> Option<(String, String, &'static str)> {
     if config
         .cmap

@@ -1,4 +1,5 @@
-//! Lint rule `even-votes`: the cluster has an even number of votes and no tie breaker, so that an even split stops both halves.
+//! Lint rule `even-votes`: the cluster has an even number of votes and no tie breaker, so that an
+//! even split stops both halves.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::LineKind;
@@ -22,7 +23,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
         // `two_node` in larger clusters is reported separately.
         let decided =
             options.auto_tie_breaker != 0 || options.device.is_some() || options.two_node != 0;
-        // A misnamed section such as `qdevice` shows that a device was intended. The rule `unknown-section` reports it.
+        // A misnamed section such as `qdevice` shows that a device was intended. The rule
+        // `unknown-section` reports it.
         let names = cluster.files()[file]
             .document
             .lines()

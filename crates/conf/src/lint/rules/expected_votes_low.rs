@@ -1,4 +1,5 @@
-//! Lint rule `expected-votes-low`: `expected_votes` is so low that two partitions can be quorate at the same time.
+//! Lint rule `expected-votes-low`: `expected_votes` is so low that two partitions can be quorate at
+//! the same time.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `group-differs`: with `transport: udp`, the files of different nodes select different multicast groups.
+//! Lint rule `group-differs`: with `transport: udp`, the files of different nodes select different
+//! multicast groups.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity, compare};
 use crate::Transport;

@@ -1,4 +1,5 @@
-//! Lint rule `heavy-node`: one node has so many votes that the other nodes lose quorum when it fails.
+//! Lint rule `heavy-node`: one node has so many votes that the other nodes lose quorum when it
+//! fails.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `interface-abort`: the given corosync version aborts when its network interface briefly loses its address.
+//! Lint rule `interface-abort`: the given corosync version aborts when its network interface
+//! briefly loses its address.
 
 use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::Transport;

@@ -1,5 +1,6 @@
-//! Lint rule `interface-loss`: a hint that old versions of corosync 2 abort when their interface loses its address. It applies if the
-//! version is unknown; otherwise the rule `interface-abort` does.
+//! Lint rule `interface-loss`: a hint that old versions of corosync 2 abort when their interface
+//! loses its address. It applies if the version is unknown; otherwise the rule `interface-abort`
+//! does.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Transport;

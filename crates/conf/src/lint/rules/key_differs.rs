@@ -1,4 +1,5 @@
-//! Lint rule `key-differs`: nodes have different encryption keys. Only hashes of the keys are compared and shown.
+//! Lint rule `key-differs`: nodes have different encryption keys. Only hashes of the keys are
+//! compared and shown.
 
 use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity, compare};
 use crate::Transport;

@@ -30,8 +30,9 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// Reports the configuration files that have no key file next to them, although at least two others do. A single key file proves nothing,
-/// because it may be that of the machine on which the files were collected.
+/// Reports the configuration files that have no key file next to them, although at least two others
+/// do. A single key file proves nothing, because it may be that of the machine on which the files
+/// were collected.
 fn compare_with_others(cluster: &ClusterConfigs, found: &mut Findings) {
     let need = cluster.configs().filter(|(_, config)| {
         let crypto = config.totem.crypto.as_ref();

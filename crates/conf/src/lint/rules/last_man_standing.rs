@@ -1,4 +1,5 @@
-//! Lint rule `last-man-standing`: `last_man_standing` is set without the options that make it safe and effective.
+//! Lint rule `last-man-standing`: `last_man_standing` is set without the options that make it safe
+//! and effective.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Config;

@@ -43,8 +43,9 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
                 continue;
             };
             let mut others = links.iter().filter(|(other, _)| *other != link);
-            // The file has no netmasks, so different /24 prefixes alone prove nothing. Report them only if the first octets differ too, or
-            // if another link suggests that the networks are /24.
+            // The file has no netmasks, so different /24 prefixes alone prove nothing. Report them
+            // only if the first octets differ too, or if another link suggests that the networks
+            // are /24.
             let is_far = networks.keys().any(|other| other >> 16 != odd >> 16);
             if is_far || others.any(|(_, other)| other.len() == 1 || other.contains_key(odd)) {
                 let place = config.span_of(&nodes[0].path(&format!("ring{link}_addr")));

@@ -1,4 +1,5 @@
-//! Lint rule `link-priority`: `knet_link_priority` is set, but has no influence on which link is used.
+//! Lint rule `link-priority`: `knet_link_priority` is set, but has no influence on which link is
+//! used.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Lint rule `links-one-network`: two links of a node are in the same network, so that they fail together.
+//! Lint rule `links-one-network`: two links of a node are in the same network, so that they fail
+//! together.
 
 use std::net::IpAddr;
 
@@ -51,7 +52,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// Returns the first two links of a node that share a network, and whether they have the same address.
+/// Returns the first two links of a node that share a network, and whether they have the same
+/// address.
 fn links_sharing_network(cluster: &ClusterConfigs, node: &Node) -> Option<(u32, u32, bool)> {
     let links = node.ring_addrs.iter().filter_map(|(&link, text)| {
         let address = cluster.addresses(text).first().copied()?;

@@ -1,4 +1,5 @@
-//! Lint rule `loopback-only`: all addresses are on the loopback interface, so that no other machine can join.
+//! Lint rule `loopback-only`: all addresses are on the loopback interface, so that no other machine
+//! can join.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,7 +1,7 @@
 //! The lint rules that examine a whole cluster, one per file.
 //!
-//! Each file has a constant `RULE` with the texts for the user, and a function `check` that produces the findings. A rule only runs if it
-//! is listed in [`ALL`].
+//! Each file has a constant `RULE` with the texts for the user, and a function `check` that
+//! produces the findings. A rule only runs if it is listed in [`ALL`].
 
 mod address_contested;
 mod address_differs;

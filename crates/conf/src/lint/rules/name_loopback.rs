@@ -1,4 +1,5 @@
-//! Lint rule `name-loopback`: a host name in the nodelist resolves to a loopback address on this machine.
+//! Lint rule `name-loopback`: a host name in the nodelist resolves to a loopback address on this
+//! machine.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `newer-changes`: the file relies on a default that changed in the corosync releases after 3.1.10.
+//! Lint rule `newer-changes`: the file relies on a default that changed in the corosync releases
+//! after 3.1.10.
 
 use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::Transport;

@@ -1,4 +1,5 @@
-//! Lint rule `newer-refuses`: the file has a setting that corosync 3.1.7 accepts, but the given later version rejects.
+//! Lint rule `newer-refuses`: the file has a setting that corosync 3.1.7 accepts, but the given
+//! later version rejects.
 
 use super::{Check, ClusterConfigs, CorosyncVersion, Findings, Rule, Severity};
 use crate::{Cipher, Config, Document, LineKind, LinkProtocol, Span, Transport};
@@ -96,7 +97,8 @@ fn check_disabled_encryption(file: usize, config: &Config, found: &mut Findings)
     }
 }
 
-/// Returns the names of sections inside `uidgid` and `member`, whose keys 3.1.7 reads as if they were outside.
+/// Returns the names of sections inside `uidgid` and `member`, whose keys 3.1.7 reads as if they
+/// were outside.
 fn sections(document: &Document) -> Vec<Span> {
     let lines = document.lines();
     let name_of = |line: usize| match lines[line].kind {

@@ -1,4 +1,5 @@
-//! Lint rule `no-fencing`: the file sets `two_node`, which is only safe with fencing, and no comment says that fencing is set up.
+//! Lint rule `no-fencing`: the file sets `two_node`, which is only safe with fencing, and no
+//! comment says that fencing is set up.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Document, LineKind};
@@ -22,7 +23,8 @@ const WORDS: &[&str] = &["fencing", "fence", "stonith"];
 
 fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     for (file, config) in cluster.configs() {
-        // Without `two_node`, only one partition can be quorate, so the file gives no reason to ask about fencing.
+        // Without `two_node`, only one partition can be quorate, so the file gives no reason to ask
+        // about fencing.
         if config.has_two_node() && !mentions_fencing(&cluster.files()[file].document) {
             // With more nodes, ringwright ignores the option.
             let message = if config.nodes.len() == 2 {

@@ -1,4 +1,5 @@
-//! Lint rule `no-quorum`: a cluster of several nodes has no quorum provider, so that every partition is quorate.
+//! Lint rule `no-quorum`: a cluster of several nodes has no quorum provider, so that every
+//! partition is quorate.
 
 use super::{Check, ClusterConfigs, Edit, Finding, Findings, Rule, Severity, fix};
 use crate::{LineKind, Parsed};

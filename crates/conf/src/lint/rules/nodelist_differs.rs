@@ -56,7 +56,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// The nodes of a nodelist. Two entries are the same node if they share a name, id or address; other rules compare the rest.
+/// The nodes of a nodelist. Two entries are the same node if they share a name, id or address;
+/// other rules compare the rest.
 #[derive(Default)]
 struct KnownNodes<'a> {
     /// The names of the nodes.

@@ -1,4 +1,5 @@
-//! Lint rule `not-listed`: the local host is missing from the nodelist, so that its daemon does not start.
+//! Lint rule `not-listed`: the local host is missing from the nodelist, so that its daemon does not
+//! start.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

@@ -1,4 +1,5 @@
-//! Lint rule `ping-timers`: knet's ping timers make a healthy link flap, or detect a broken link only after the token is lost.
+//! Lint rule `ping-timers`: knet's ping timers make a healthy link flap, or detect a broken link
+//! only after the token is lost.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::{Config, Link, Span};
@@ -17,7 +18,8 @@ pub(super) const RULE: Rule = Rule {
     fix: None,
 };
 
-/// The interval at which libknet checks its links, in milliseconds. A ping interval is effectively rounded up to a multiple of it.
+/// The interval at which libknet checks its links, in milliseconds. A ping interval is effectively
+/// rounded up to a multiple of it.
 const TICK_MS: u128 = 200;
 
 fn check(cluster: &ClusterConfigs, found: &mut Findings) {
@@ -48,8 +50,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
     }
 }
 
-/// Returns the location of the key that determines a link's ping timers. The flag is true if that key is in the link's own section, and
-/// false if the timers are derived from `token`.
+/// Returns the location of the key that determines a link's ping timers. The flag is true if that
+/// key is in the link's own section, and false if the timers are derived from `token`.
 fn timer_key_span(config: &Config, link: &Link) -> (Span, bool) {
     let keys = ["knet_ping_timeout", "knet_ping_interval", "knet_pong_count"];
     let paths = keys.map(|key| format!("totem.interface.{}.{key}", link.number));

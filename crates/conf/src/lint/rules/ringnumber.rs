@@ -1,4 +1,5 @@
-//! Lint rule `ringnumber`: an `interface` section uses corosync 2's `ringnumber`, which corosync 3 ignores in favour of `linknumber`.
+//! Lint rule `ringnumber`: an `interface` section uses corosync 2's `ringnumber`, which corosync 3
+//! ignores in favour of `linknumber`.
 
 use super::{Check, ClusterConfigs, CorosyncVersion, Edit, Finding, Findings, Rule, Severity, fix};
 use crate::{Config, Document, LineKind, Parsed, Span, Transport};
@@ -92,7 +93,8 @@ fn ringnumber_keys(document: &Document) -> Vec<RingNumber> {
     numbers.collect()
 }
 
-/// Returns true if the section also has a `linknumber`. Such a section works with both corosync 2 and 3.
+/// Returns true if the section also has a `linknumber`. Such a section works with both corosync 2
+/// and 3.
 fn has_linknumber(document: &Document, section: Option<usize>) -> bool {
     let mut beside = document.lines().iter().filter(|it| it.section == section);
     beside.any(

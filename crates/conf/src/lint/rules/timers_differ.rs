@@ -1,4 +1,5 @@
-//! Lint rule `timers-differ`: the files of different nodes have different timeouts or other ring parameters.
+//! Lint rule `timers-differ`: the files of different nodes have different timeouts or other ring
+//! parameters.
 
 use ringwright_totem::ring::keys::{TIMING_KEYS, TimingKey};
 

@@ -1,4 +1,5 @@
-//! Lint rule `token-short`: the token timeout is so short that an ordinary pause of a host breaks the ring.
+//! Lint rule `token-short`: the token timeout is so short that an ordinary pause of a host breaks
+//! the ring.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 use crate::Transport;
@@ -34,7 +35,8 @@ fn check(cluster: &ClusterConfigs, found: &mut Findings) {
         if token < TOKEN_MIN_MS {
             let mut message =
                 format!("a pause of {token} ms makes the other nodes form a new ring");
-            // By default, the ping timeout is half the token timeout, and corosync 3.1.8 requires it to be at least 200 ms.
+            // By default, the ping timeout is half the token timeout, and corosync 3.1.8 requires
+            // it to be at least 200 ms.
             if token < 400 && cluster.transport(config) == Some(Transport::Knet) {
                 message += ", and corosync 3.1.8 does not start with less than 400 ms";
             }

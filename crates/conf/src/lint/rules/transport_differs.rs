@@ -1,4 +1,5 @@
-//! Lint rule `transport-differs`: the files of different nodes select different transports, which can't talk to each other.
+//! Lint rule `transport-differs`: the files of different nodes select different transports, which
+//! can't talk to each other.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Lint rule `two-node`: `two_node` is set in a cluster of more than two nodes, so that several partitions can be quorate.
+//! Lint rule `two-node`: `two_node` is set in a cluster of more than two nodes, so that several
+//! partitions can be quorate.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity, fix};
 

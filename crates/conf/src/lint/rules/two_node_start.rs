@@ -1,4 +1,5 @@
-//! Lint rule `two-node-start`: `two_node` is combined with `wait_for_all: 0`, so that two nodes that start apart are both quorate.
+//! Lint rule `two-node-start`: `two_node` is combined with `wait_for_all: 0`, so that two nodes
+//! that start apart are both quorate.
 
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};
 

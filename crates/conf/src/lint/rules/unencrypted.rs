@@ -19,7 +19,8 @@ pub(super) const RULE: Rule = Rule {
 /// The remedy for knet without a key: with encryption, corosync would not start.
 const WITHOUT_KEY: &str = "create a key with `ringwright keygen` and copy it to all nodes; then write `crypto_cipher: aes256` and \
     `crypto_hash: sha256` into all files and reload them together";
-/// The remedy for knet if a usable key exists. [`edits`] only enables encryption for findings with this help text.
+/// The remedy for knet if a usable key exists. [`edits`] only enables encryption for findings with
+/// this help text.
 const WITH_KEY: &str = "write `crypto_cipher: aes256` and `crypto_hash: sha256` into all files and reload them together; \
     `--fix` writes them";
 

@@ -1,4 +1,5 @@
-//! Lint rule `unresolved-address`: a host name in the nodelist doesn't resolve to a usable address on this machine.
+//! Lint rule `unresolved-address`: a host name in the nodelist doesn't resolve to a usable address
+//! on this machine.
 
 use super::address_unparsable::is_unusable;
 use super::{Check, ClusterConfigs, Findings, Rule, Severity};

@@ -1,8 +1,9 @@
-//! Reads and changes the resource configuration (the CIB), either in the running cluster or, with `-f`, in a file. All commands that edit
-//! it go through this module.
+//! Reads and changes the resource configuration (the CIB), either in the running cluster or, with
+//! `-f`, in a file. All commands that edit it go through this module.
 //!
-//! A change to the cluster is a compare-and-swap: the command fetches the configuration, edits it, and asks the daemon to replace it if its
-//! version is still the same. If somebody else has changed it meanwhile, the edit is repeated on the new version.
+//! A change to the cluster is a compare-and-swap: the command fetches the configuration, edits it,
+//! and asks the daemon to replace it if its version is still the same. If somebody else has changed
+//! it meanwhile, the edit is repeated on the new version.
 
 use std::cell::RefCell;
 use std::fs;
@@ -45,8 +46,8 @@ impl Configuration {
         }
     }
 
-    /// Takes `-f FILE` out of `words`, and uses that file. Commands whose words may begin with a hyphen need this, because clap then leaves
-    /// a trailing `-f FILE` among the words.
+    /// Takes `-f FILE` out of `words`, and uses that file. Commands whose words may begin with a
+    /// hyphen need this, because clap then leaves a trailing `-f FILE` among the words.
     pub(crate) fn take_file(&mut self, words: &mut Vec<String>) {
         let flag_index = words
             .iter()
@@ -65,8 +66,8 @@ impl Configuration {
         }
     }
 
-    /// Changes the configuration, and warns of settings without effect that the change has introduced. `edit` may be called several times;
-    /// if it fails, nothing changes.
+    /// Changes the configuration, and warns of settings without effect that the change has
+    /// introduced. `edit` may be called several times; if it fails, nothing changes.
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let warnings = RefCell::new(Vec::new());
         let edit = |cib: &mut Cib| {
@@ -114,8 +115,9 @@ impl Configuration {
         )))
     }
 
-    /// Replaces the cluster's configuration, and returns the new version. With `base` (`admin_epoch` and `epoch`), the daemon refuses
-    /// unless the configuration still has that version.
+    /// Replaces the cluster's configuration, and returns the new version. With `base`
+    /// (`admin_epoch` and `epoch`), the daemon refuses unless the configuration still has that
+    /// version.
     pub(crate) fn replace(
         &self,
         mut cib: Cib,
@@ -133,7 +135,8 @@ impl Configuration {
         self.control.ask(&Request::Change(change))
     }
 
-    /// Returns the connection to the daemon, for requests that a file can't answer. Fails if `-f FILE` was given.
+    /// Returns the connection to the daemon, for requests that a file can't answer. Fails if
+    /// `-f FILE` was given.
     pub(crate) fn require_cluster(&self) -> Result<&Control, Failure> {
         match &self.file {
             None => Ok(&self.control),
@@ -165,7 +168,8 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Changes the configuration like [`Configuration::change`]. Fails if an action fails while it waits.
+    /// Changes the configuration like [`Configuration::change`]. Fails if an action fails while it
+    /// waits.
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
         let Some(seconds) = self.wait else {
             return self.configuration.change(edit);
@@ -195,9 +199,11 @@ impl Target {
     }
 }
 
-/// Returns a warning for each setting that has no effect, and for each clone that lacks notifications which its agent needs.
+/// Returns a warning for each setting that has no effect, and for each clone that lacks
+/// notifications which its agent needs.
 fn ineffective_warnings(cib: &Cib) -> Vec<String> {
-    // An agent with the action `notify` is assumed to need it, except Pacemaker's own agents, which only have the action for tests.
+    // An agent with the action `notify` is assumed to need it, except Pacemaker's own agents, which
+    // only have the action for tests.
     let needs = |agent: &Agent| {
         let described = || {
             describe(agent, true)
@@ -246,7 +252,8 @@ pub(crate) fn parse_cib(current: &resources::Cib) -> Result<Cib, Failure> {
     parsed.map(|parsed| parsed.cib).map_err(Failure::new)
 }
 
-/// Applies `edit` to a file. If anything has changed, raises the file's version and replaces the file atomically.
+/// Applies `edit` to a file. If anything has changed, raises the file's version and replaces the
+/// file atomically.
 fn change_file<T>(path: &Path, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {
     let (_, before) = input::cib(path)?;
     let mut cib = before.clone();

@@ -1,14 +1,17 @@
-//! Reads the metadata of an agent on this host: its parameters, and its operations with their recommended timeouts.
+//! Reads the metadata of an agent on this host: its parameters, and its operations with their
+//! recommended timeouts.
 //!
-//! `resource create`, `update` and `describe` use the metadata to check parameters and to fill in defaults.
+//! `resource create`, `update` and `describe` use the metadata to check parameters and to fill in
+//! defaults.
 
 use ringwright_conf::term::Failure;
 use ringwright_daemon::linux::LinuxExecutor;
 use ringwright_daemon::linux::agent::Paths;
 use ringwright_scheduler::cib::agent::{Agent, Class, MetaData};
 
-/// Returns the metadata of an agent. OCF and fence agents are run to get it. All systemd units share one fixed description, and so do all
-/// init scripts. With `force`, an agent that fails gives `None` in place of an error.
+/// Returns the metadata of an agent. OCF and fence agents are run to get it. All systemd units
+/// share one fixed description, and so do all init scripts. With `force`, an agent that fails gives
+/// `None` in place of an error.
 pub(crate) fn describe(agent: &Agent, force: bool) -> Result<Option<MetaData>, Failure> {
     match agent.class {
         Class::Ocf | Class::Stonith => {}

@@ -1,8 +1,9 @@
 //! The command `ringwright`, with which operators query and configure a cluster.
 //!
-//! `command` defines the subcommands. Most of them send a request to the daemon's control socket, and format the answer with `text`.
-//! `check` and `place` work on files. When the executable is called by the name of one of Pacemaker's tools, as resource agents do,
-//! `agents` imitates that tool.
+//! `command` defines the subcommands. Most of them send a request to the daemon's control socket,
+//! and format the answer with `text`. `check` and `place` work on files. When the executable is
+//! called by the name of one of Pacemaker's tools, as resource agents do, `agents` imitates that
+//! tool.
 
 mod agents;
 mod check;
@@ -28,7 +29,8 @@ fn main() -> ExitCode {
         .chain(command::pcs_order::reorder_options(words.collect()))
         .collect();
     let line = words.iter().skip(1).map(|word| word.to_string_lossy());
-    // A pcs or crmsh command that doesn't exist here gets a hint to its equivalent, in place of clap's "unrecognized subcommand".
+    // A pcs or crmsh command that doesn't exist here gets a hint to its equivalent, in place of
+    // clap's "unrecognized subcommand".
     if let Some(hint) =
         command::equivalents::equivalent(&line.map(String::from).collect::<Vec<_>>())
     {

@@ -1,7 +1,7 @@
 //! Converts the daemon's answers to metrics in Prometheus's text format, for `ringwright metrics`.
 //!
-//! Metrics whose names begin with `ha_cluster_` have the same names and labels as in `ha_cluster_exporter` 1.3, so that existing dashboards
-//! work.
+//! Metrics whose names begin with `ha_cluster_` have the same names and labels as in
+//! `ha_cluster_exporter` 1.3, so that existing dashboards work.
 
 use std::sync::atomic::AtomicU64;
 
@@ -59,7 +59,8 @@ pub(crate) fn text(snapshot: Option<&Snapshot>) -> String {
     with_counter_suffixes(&text)
 }
 
-/// Converts the encoder's output to Prometheus's own text format, which `promtool` checks: there, comments name a counter with its `_total`.
+/// Converts the encoder's output to Prometheus's own text format, which `promtool` checks: there,
+/// comments name a counter with its `_total`.
 fn with_counter_suffixes(text: &str) -> String {
     let lines = text.lines();
     let counters = lines.filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"));
@@ -166,7 +167,8 @@ fn export_links(registry: &mut Registry, links: &Links) {
     );
 }
 
-/// Exports the ring's counters: rings formed, tokens and messages sent and received, retransmissions, token rotation.
+/// Exports the ring's counters: rings formed, tokens and messages sent and received,
+/// retransmissions, token rotation.
 fn export_ring(registry: &mut Registry, stats: &[CmapEntry]) {
     for key in stats {
         let (Some(name), Ok(value)) = (

@@ -15,8 +15,9 @@
 //! | 10 | track shutdowns | | 2 | |
 //! | 11 | stop tracking | | 3 | |
 //!
-//! State: u32 version @24, u32 node @28, u8 reachable @32, 8 links @40 of 520 bytes: u8 enabled, u8 connected, u32 MTU @4, this node's
-//! address @8, the peer's @264. Event 10: u32 kind of shutdown @24.
+//! State: u32 version @24, u32 node @28, u8 reachable @32, 8 links @40 of 520 bytes: u8 enabled, u8
+//! connected, u32 MTU @4, this node's address @8, the peer's @264. Event 10: u32 kind of shutdown
+//! @24.
 
 use std::net::IpAddr;
 
@@ -64,7 +65,8 @@ pub enum Request {
     Reload,
     /// Reopens log files after they were renamed.
     ReopenLogs,
-    /// Returns the links to a node. The number is the version of the response's format that the client wants.
+    /// Returns the links to a node. The number is the version of the response's format that the
+    /// client wants.
     Node(NodeId, u32),
     /// The client wants to be asked before a shutdown.
     Track,
@@ -164,8 +166,8 @@ pub fn links(addresses: &[IpAddr]) -> Message {
     })
 }
 
-/// Returns the response to [`Request::Addresses`], which is an error if there are no addresses. The format has one address family, so only
-/// addresses of the first address's family are included.
+/// Returns the response to [`Request::Addresses`], which is an error if there are no addresses. The
+/// format has one address family, so only addresses of the first address's family are included.
 #[must_use]
 pub fn addresses(addresses: &[IpAddr]) -> Message {
     const IPV4: u32 = 2;
@@ -199,7 +201,8 @@ pub fn own_node(node: NodeId) -> Message {
     })
 }
 
-/// Returns the response to [`Request::Node`]: the links to a node, or an error if the format's version isn't 1.
+/// Returns the response to [`Request::Node`]: the links to a node, or an error if the format's
+/// version isn't 1.
 #[must_use]
 pub fn node(node: NodeId, version: u32, reachable: bool, links: &[Link]) -> Message {
     if version != 1 {

@@ -13,8 +13,9 @@
 //! | 8 | stop tracking | u64 handle @16 | 8 | u64 cookie @24 |
 //! | 9 | select map | i32 map @16 | 10 | |
 //!
-//! Event 9: u64 cookie @24, key @32, i32 change @296, u8 new type @304, u8 old type @312, u64 new length @320, u64 old length @328, new
-//! value @336, followed by the old one. Key: u16 length, pad 6, 256 bytes.
+//! Event 9: u64 cookie @24, key @32, i32 change @296, u8 new type @304, u8 old type @312, u64 new
+//! length @320, u64 old length @328, new value @336, followed by the old one. Key: u16 length, pad
+//! 6, 256 bytes.
 
 use bytes::Bytes;
 use ringwright_totem::cmap::Value;
@@ -44,8 +45,8 @@ pub enum Request {
     Set(String, Result<Value, Code>),
     /// Deletes a key.
     Delete(String),
-    /// Returns a key's value. The number is the length of the client's buffer in bytes; with 0, only the value's length and type are
-    /// returned.
+    /// Returns a key's value. The number is the length of the client's buffer in bytes; with 0,
+    /// only the value's length and type are returned.
     Get(String, u64),
     /// Adds a step, which may be negative, to a key whose value is a number.
     Adjust(String, i32),
@@ -216,7 +217,8 @@ pub fn got(value: Option<&Value>, buffer_len: u64) -> Message {
             w.u64(bytes.len() as u64).u8(type_number(value));
         });
     }
-    // The value must fit into the client's buffer. The response is as long as that buffer, so the buffer must fit into a message.
+    // The value must fit into the client's buffer. The response is as long as that buffer, so the
+    // buffer must fit into a message.
     if buffer_len < bytes.len() || buffer_len > crate::libqb::MESSAGE_MAX - 40 {
         return Message::new(2, Code::InvalidParam, 40, |_| {});
     }

@@ -47,7 +47,8 @@ pub enum Request {
         group: Result<GroupName, Code>,
         /// The process id that the client claims.
         pid: u32,
-        /// True if the client wants an event with the ring's current members right after it has joined.
+        /// True if the client wants an event with the ring's current members right after it has
+        /// joined.
         ring: bool,
     },
     /// Leaves the group.
@@ -125,7 +126,8 @@ impl Request {
     }
 }
 
-/// Reads a group's name. The outer error is for a truncated request, and the inner one for a name that is too long.
+/// Reads a group's name. The outer error is for a truncated request, and the inner one for a name
+/// that is too long.
 fn name(r: &mut Reader<'_>) -> Result<Result<GroupName, Code>, Malformed> {
     let len = usize::try_from(r.padded_u32()?).unwrap_or(usize::MAX);
     let field = r.take(GroupName::MAX)?;
@@ -282,8 +284,8 @@ pub fn deliver_part(
     )
 }
 
-/// Splits `data`, which is all or part of a message of `total` bytes, into events. `data` begins the message if `ends.0` is `First`, and
-/// ends it if `ends.1` is `Last`.
+/// Splits `data`, which is all or part of a message of `total` bytes, into events. `data` begins
+/// the message if `ends.0` is `First`, and ends it if `ends.1` is `Last`.
 fn parts(
     group: &GroupName,
     from: Process,

@@ -1,9 +1,11 @@
-//! Decodes the requests of corosync's client libraries, and encodes the responses and events for them. There is one module for each
-//! service. The daemon decides what to answer; this module only knows the layouts.
+//! Decodes the requests of corosync's client libraries, and encodes the responses and events for
+//! them. There is one module for each service. The daemon decides what to answer; this module only
+//! knows the layouts.
 //!
-//! A request has a header of 16 bytes: i32 id, pad 4, u32 length, pad 4. The header of responses and events has 24 bytes, because a
-//! [`Code`] and pad 4 follow. In the modules' tables, `@N` is an offset in bytes from the start of the message, and gaps are padding.
-//! Clients rely on the exact lengths.
+//! A request has a header of 16 bytes: i32 id, pad 4, u32 length, pad 4. The header of responses
+//! and events has 24 bytes, because a [`Code`] and pad 4 follow. In the modules' tables, `@N` is an
+//! offset in bytes from the start of the message, and gaps are padding. Clients rely on the exact
+//! lengths.
 
 pub mod cfg;
 pub mod cmap;
@@ -66,7 +68,8 @@ impl<T> From<&Result<T, Self>> for Code {
     }
 }
 
-/// An encoded response or event. Clones share the bytes, so a payload for many clients isn't copied.
+/// An encoded response or event. Clones share the bytes, so a payload for many clients isn't
+/// copied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
     /// The header and the fixed fields.

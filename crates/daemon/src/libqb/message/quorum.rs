@@ -99,7 +99,8 @@ fn boolean_response(id: u32, code: Code, yes: bool) -> Message {
     })
 }
 
-/// Returns the event that tells whether the partition is quorate after the votes were counted, in the layout of event model 0 or 1.
+/// Returns the event that tells whether the partition is quorate after the votes were counted, in
+/// the layout of event model 0 or 1.
 #[must_use]
 pub fn state(model: u32, quorate: bool, id: RingId, members: &[NodeId]) -> Message {
     let lists = 4 * members.len();

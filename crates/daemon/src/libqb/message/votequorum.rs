@@ -13,7 +13,8 @@
 //! | 8 | poll | name @16, i32 vote @272, u32 ring's node @280, u64 sequence @288 | 0 |
 //! | 9 | master wins | name @16, u32 allow @272 | 0 |
 //!
-//! Info: u32 each for node, state, votes, expected, highest expected, total, quorum, flags, device's votes @24; device's name @60.
+//! Info: u32 each for node, state, votes, expected, highest expected, total, quorum, flags,
+//! device's votes @24; device's name @60.
 //!
 //! | event | layout |
 //! |---|---|
@@ -43,8 +44,8 @@ pub enum Request {
     Info(NodeId),
     /// Changes votes, or is a call of this node's quorum device.
     Call(QuorumCall),
-    /// Subscribes to events. The first number is a context of the client's choice, which each event returns. The second has the flags in
-    /// [`track`](super::quorum::track).
+    /// Subscribes to events. The first number is a context of the client's choice, which each event
+    /// returns. The second has the flags in [`track`](super::quorum::track).
     Track(u64, u32),
     /// Stops the reports.
     Untrack,

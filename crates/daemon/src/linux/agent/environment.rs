@@ -1,7 +1,8 @@
 //! The environment variables of an OCF agent. Pure.
 //!
-//! They follow the OCF resource agent API 1.1, and match what Pacemaker 2.1.5's executor gives to an agent that prints its
-//! environment. Nothing is inherited from the program that runs the agent, so a resource doesn't depend on who started the node.
+//! They follow the OCF resource agent API 1.1, and match what Pacemaker 2.1.5's executor gives to
+//! an agent that prints its environment. Nothing is inherited from the program that runs the agent,
+//! so a resource doesn't depend on who started the node.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,8 @@ use super::paths::Paths;
 /// The API version, major and minor.
 const VERSION: (&str, &str) = ("1", "1");
 
-/// Pacemaker 2.1.5's feature set. Agents use this version number to find out what the cluster manager supports.
+/// Pacemaker 2.1.5's feature set. Agents use this version number to find out what the cluster
+/// manager supports.
 const FEATURES: &str = "3.16.1";
 
 /// The prefix of a line on an agent's standard error that gives the reason for a failure.
@@ -76,7 +78,8 @@ pub(crate) fn environment(
     Ok(variables)
 }
 
-/// Returns the name of the environment variable for a parameter, or an error if the name or the value can't be in the environment.
+/// Returns the name of the environment variable for a parameter, or an error if the name or the
+/// value can't be in the environment.
 fn reskey(name: &str, value: &str) -> Result<String, InvalidName> {
     if name.is_empty() || name.contains(['=', '\0']) || value.contains('\0') {
         return Err(InvalidName(name.to_owned()));
@@ -121,8 +124,8 @@ mod tests {
         }
     }
 
-    /// The environment that Pacemaker 2.1.5 on Debian 12 gave an agent for this recurring monitor, without inherited variables
-    /// and log settings.
+    /// The environment that Pacemaker 2.1.5 on Debian 12 gave an agent for this recurring monitor,
+    /// without inherited variables and log settings.
     const PACEMAKER: &str = "\
 HA_debug=0
 HOME=/root

@@ -1,6 +1,7 @@
 //! Passes an agent's log lines on to this program's log, and keeps the last ones for `status`.
 //!
-//! Without a syslog facility in their environment, agents write their log to standard error, each line with a level.
+//! Without a syslog facility in their environment, agents write their log to standard error, each
+//! line with a level.
 
 use std::collections::VecDeque;
 
@@ -36,7 +37,8 @@ impl AgentLog {
         }
     }
 
-    /// Logs one line of the agent's standard error at the level that the line names, and remembers it.
+    /// Logs one line of the agent's standard error at the level that the line names, and remembers
+    /// it.
     pub(super) fn add(&mut self, line: &str) {
         let level = LEVELS.iter().filter_map(|level| line.find(level)).min();
         // The date before the level repeats the log's own.
@@ -49,8 +51,8 @@ impl AgentLog {
         if line.is_empty() {
             return;
         }
-        // The daemon rate-limits each log statement separately. Recurring actions have their own statements, so that a talkative monitor
-        // can't suppress the lines of a start or a stop.
+        // The daemon rate-limits each log statement separately. Recurring actions have their own
+        // statements, so that a talkative monitor can't suppress the lines of a start or a stop.
         match line.split(':').next() {
             Some("DEBUG") => return debug!("{tag}: {line}"),
             Some("CRIT" | "ERROR" | "WARNING") if self.is_recurring => warn!("{tag}: {line}"),
@@ -64,8 +66,8 @@ impl AgentLog {
         self.last.push_back(line);
     }
 
-    /// Adds the last lines of standard error to the outcome. If there were none, as with most init scripts, it adds those of standard
-    /// output.
+    /// Adds the last lines of standard error to the outcome. If there were none, as with most init
+    /// scripts, it adds those of standard output.
     pub(super) fn attach(self, outcome: Outcome) -> Outcome {
         let mut log = Vec::from(self.last);
         if log.is_empty() {

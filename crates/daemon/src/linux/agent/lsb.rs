@@ -1,6 +1,7 @@
 //! Runs init scripts (agents of the class `lsb`), as the Linux Standard Base specifies them.
 //!
-//! A monitor runs the script's `status`, whose exit statuses differ from OCF's and are converted here.
+//! A monitor runs the script's `status`, whose exit statuses differ from OCF's and are converted
+//! here.
 
 use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, Outcome};
 use tokio::process::Command;
@@ -38,7 +39,8 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
     let finished = run(command, b"", action.timeout, |line| log.add(line)).await;
     let is_status = action.operation == Operation::Monitor;
     let outcome = outcome(finished, &path, action.timeout, |status| match status {
-        // LSB core 5.0, section 22.2: 1 and 2 mean dead with files left behind, 3 means not running.
+        // LSB core 5.0, section 22.2: 1 and 2 mean dead with files left behind, 3 means not
+        // running.
         1..=3 if is_status => ExitCode::NotRunning,
         4.. if is_status => ExitCode::Error,
         other => ExitCode::from(other),

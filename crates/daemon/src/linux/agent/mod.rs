@@ -1,7 +1,8 @@
 //! Runs resource agents: OCF scripts, init scripts, systemd units and fence agents.
 //!
-//! [`LinuxExecutor`](crate::linux::LinuxExecutor) passes each action here that isn't for a built-in floating address. This module chooses the
-//! submodule for the agent's class, which converts the result to an `Outcome` with an OCF exit code.
+//! [`LinuxExecutor`](crate::linux::LinuxExecutor) passes each action here that isn't for a built-in
+//! floating address. This module chooses the submodule for the agent's class, which converts the
+//! result to an `Outcome` with an OCF exit code.
 
 mod blocking;
 mod environment;
@@ -26,7 +27,8 @@ pub(crate) use fence::FenceAgents;
 pub use paths::Paths;
 pub(crate) use reload::Reloads;
 
-/// How long after an action's timeout the disk with the agent's files counts as hung. An agent that has started is killed well before.
+/// How long after an action's timeout the disk with the agent's files counts as hung. An agent that
+/// has started is killed well before.
 const DISK_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs an agent for one action. This takes at most a little longer than the action's timeout.
@@ -58,8 +60,8 @@ pub(crate) async fn execute(
     })
 }
 
-/// Carries out an action of a fence device's resource. Nothing runs on the node for such a resource: a start or a monitor checks that the
-/// device answers, and a stop does nothing.
+/// Carries out an action of a fence device's resource. Nothing runs on the node for such a
+/// resource: a start or a monitor checks that the device answers, and a stop does nothing.
 async fn device(paths: &Paths, fencers: &FenceAgents, action: &Action) -> Outcome {
     if action.is_probe() {
         return Outcome::done(ExitCode::NotRunning);

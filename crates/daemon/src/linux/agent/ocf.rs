@@ -1,7 +1,7 @@
 //! Runs OCF resource agents, the scripts in `/usr/lib/ocf/resource.d`.
 //!
-//! An agent gets the operation as its argument and the resource's parameters in its environment (`environment`), and answers with an OCF
-//! exit code.
+//! An agent gets the operation as its argument and the resource's parameters in its environment
+//! (`environment`), and answers with an OCF exit code.
 
 use std::fs::{self, DirBuilder, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -30,7 +30,8 @@ fn script(paths: &Paths, action: &Action) -> PathBuf {
     root.join(&action.agent.provider).join(&action.agent.kind)
 }
 
-/// Runs an OCF agent for one action. If the resource runs afterwards, the outcome says which parameters the agent can reload.
+/// Runs an OCF agent for one action. If the resource runs afterwards, the outcome says which
+/// parameters the agent can reload.
 pub(crate) async fn execute(paths: &Paths, reloads: &Reloads, action: &Action) -> Outcome {
     let end = Instant::now() + action.timeout;
     let left = || end.saturating_duration_since(Instant::now());
@@ -121,7 +122,8 @@ pub(crate) async fn outcome_if_missing(path: &Path) -> Option<Outcome> {
     Some(Outcome::failed(execution, code, &reason))
 }
 
-/// Creates the directory that agents expect, with the mode from Debian's package; systemd would have created it at boot.
+/// Creates the directory that agents expect, with the mode from Debian's package; systemd would
+/// have created it at boot.
 fn make_scratch(path: &Path) {
     if path.exists() {
         return;

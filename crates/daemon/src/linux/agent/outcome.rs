@@ -1,6 +1,8 @@
-//! Converts the way in which an agent's process ended to the `Outcome` that the resource manager gets.
+//! Converts the way in which an agent's process ended to the `Outcome` that the resource manager
+//! gets.
 //!
-//! OCF agents, init scripts and fence agents share this; each supplies its own meaning of exit statuses.
+//! OCF agents, init scripts and fence agents share this; each supplies its own meaning of exit
+//! statuses.
 
 use std::io::ErrorKind;
 use std::path::Path;
@@ -27,7 +29,8 @@ pub(crate) fn outcome(
             Outcome::failed(Execution::Error, ExitCode::Error, &reason)
         }
         Termination::TimedOut => {
-            // Part of the timeout is spent before the program starts, so `limit` is an odd number. Round it to 10 ms for the message.
+            // Part of the timeout is spent before the program starts, so `limit` is an odd number.
+            // Round it to 10 ms for the message.
             let limit = Duration::from_secs_f64((limit.as_secs_f64() * 100.0).round() / 100.0);
             let reason = format!("killed after {limit:?}");
             Outcome::failed(Execution::TimedOut, ExitCode::Error, &reason)

@@ -1,6 +1,7 @@
 //! Runs an agent's process with a time limit, and collects its output.
 //!
-//! OCF agents, init scripts and fence agents are all run by [`run`]. `outcome` then interprets the result.
+//! OCF agents, init scripts and fence agents are all run by [`run`]. `outcome` then interprets the
+//! result.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -16,11 +17,12 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::blocking::on_disk;
 
-/// Time that a program has to exit after SIGTERM before it gets SIGKILL, and after SIGKILL before we stop waiting for it.
+/// Time that a program has to exit after SIGTERM before it gets SIGKILL, and after SIGKILL before
+/// we stop waiting for it.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// Time for which output is still read after the program has exited. Its own output is already there, and output of children that
-/// it left behind isn't waited for.
+/// Time for which output is still read after the program has exited. Its own output is already
+/// there, and output of children that it left behind isn't waited for.
 const DRAIN: Duration = Duration::from_millis(100);
 
 /// How a program ended.
@@ -41,7 +43,8 @@ pub(crate) enum Termination {
 pub(crate) struct ProcessResult {
     /// How the process ended.
     pub(crate) termination: Termination,
-    /// The first [`OUTPUT_MAX`] bytes of its standard output; invalid UTF-8 becomes the replacement character.
+    /// The first [`OUTPUT_MAX`] bytes of its standard output; invalid UTF-8 becomes the replacement
+    /// character.
     pub(crate) stdout: String,
     /// The first [`OUTPUT_MAX`] bytes of its standard error, converted likewise.
     pub(crate) stderr: String,
@@ -49,9 +52,10 @@ pub(crate) struct ProcessResult {
     pub(crate) took: Duration,
 }
 
-/// Runs `command` in its own process group with `input` as its standard input. On timeout, or if the future is dropped, the whole
-/// group is killed. Processes that are still running after the program has exited, such as daemons, are left alone. `on_line`
-/// gets each line of its standard error as it is written.
+/// Runs `command` in its own process group with `input` as its standard input. On timeout, or if
+/// the future is dropped, the whole group is killed. Processes that are still running after the
+/// program has exited, such as daemons, are left alone. `on_line` gets each line of its standard
+/// error as it is written.
 pub(crate) async fn run(
     mut command: Command,
     input: &[u8],
@@ -73,7 +77,8 @@ pub(crate) async fn run(
         took: start.elapsed(),
     };
     let (mut stdout, mut stderr) = (Output::default(), Output::default());
-    // Starting a program waits until the kernel has read it. A program that only starts after the timeout is killed with its `Group`.
+    // Starting a program waits until the kernel has read it. A program that only starts after the
+    // timeout is killed with its `Group`.
     let spawn = on_disk(move || {
         command
             .spawn()
@@ -159,7 +164,8 @@ impl ProcessGroup {
         }
     }
 
-    /// Records that the child has exited, so that any daemons that it started are not killed on drop.
+    /// Records that the child has exited, so that any daemons that it started are not killed on
+    /// drop.
     fn on_exit(&mut self) {
         self.0 = None;
     }
@@ -200,7 +206,8 @@ impl<F: FnMut(&str)> Lines<F> {
     }
 }
 
-/// The start of a program's output. The rest is read and discarded, so that the program never blocks on it.
+/// The start of a program's output. The rest is read and discarded, so that the program never
+/// blocks on it.
 #[derive(Default)]
 struct Output {
     /// The first bytes of the output, at most [`OUTPUT_MAX`].

@@ -1,7 +1,7 @@
 //! Finds out which parameters an OCF agent can change while its resource runs.
 //!
-//! An agent of API 1.1 marks them as `reloadable`, and has the action `reload-agent`. For an older one with the action `reload`, Pacemaker
-//! takes all parameters that aren't `unique`.
+//! An agent of API 1.1 marks them as `reloadable`, and has the action `reload-agent`. For an older
+//! one with the action `reload`, Pacemaker takes all parameters that aren't `unique`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -54,7 +54,8 @@ impl Reloads {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns how the agent with this script reloads, or `None` if it can't. `describe` only runs if the cache has no valid entry.
+    /// Returns how the agent with this script reloads, or `None` if it can't. `describe` only runs
+    /// if the cache has no valid entry.
     pub(super) async fn get(
         &self,
         script: &Path,

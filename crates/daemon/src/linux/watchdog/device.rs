@@ -1,4 +1,5 @@
-//! Opens, feeds and disarms a kernel watchdog device such as `/dev/watchdog`. The parent module decides when.
+//! Opens, feeds and disarms a kernel watchdog device such as `/dev/watchdog`. The parent module
+//! decides when.
 //!
 //! Source: the kernel's `Documentation/watchdog/watchdog-api.rst`.
 

@@ -1,7 +1,9 @@
-//! Feeds the host's watchdog, so that it resets a host that hangs, or that keeps its services without quorum.
+//! Feeds the host's watchdog, so that it resets a host that hangs, or that keeps its services
+//! without quorum.
 //!
-//! While the node runs services that other nodes would take over, it gives the [`Watchdog`] a lease, and renews it as long as it has
-//! quorum. The device is only fed until the lease ends. The other nodes can then rely on the reset, in place of a fence device.
+//! While the node runs services that other nodes would take over, it gives the [`Watchdog`] a
+//! lease, and renews it as long as it has quorum. The device is only fed until the lease ends. The
+//! other nodes can then rely on the reset, in place of a fence device.
 
 mod device;
 mod note;
@@ -21,7 +23,8 @@ use self::device::Device;
 /// The longest time between two feedings.
 const PERIOD_MAX: Duration = Duration::from_secs(1);
 
-/// A watchdog device, and the lease during which it may be fed. Dropping it leaves the device armed.
+/// A watchdog device, and the lease during which it may be fed. Dropping it leaves the device
+/// armed.
 #[derive(Debug)]
 pub struct Watchdog {
     /// The device's path.
@@ -34,7 +37,8 @@ pub struct Watchdog {
     can_fence: bool,
     /// The open device and the lease.
     state: Mutex<State>,
-    /// Notified when the lease changes while the device isn't being fed, so that feeding resumes at once.
+    /// Notified when the lease changes while the device isn't being fed, so that feeding resumes at
+    /// once.
     renewed: Notify,
 }
 
@@ -43,7 +47,8 @@ pub struct Watchdog {
 struct State {
     /// `None` while the lease of an earlier process is over: opening the device would feed it.
     device: Option<Device>,
-    /// The lease that limits feeding. With `None`, the device is fed for as long as this process runs.
+    /// The lease that limits feeding. With `None`, the device is fed for as long as this process
+    /// runs.
     lease: Option<WatchdogLease<Instant>>,
     /// True while the device isn't fed because the lease has ended.
     is_starving: bool,
@@ -58,11 +63,12 @@ impl State {
 }
 
 impl Watchdog {
-    /// Arms the device at `path`, which resets the host `timeout` after its last feeding. The lease is kept in the file `note`, which
-    /// should be on a file system in memory.
+    /// Arms the device at `path`, which resets the host `timeout` after its last feeding. The lease
+    /// is kept in the file `note`, which should be on a file system in memory.
     ///
     /// # Errors
-    /// The path isn't a watchdog, another program has it, or it refuses the timeout. It isn't armed then.
+    /// The path isn't a watchdog, another program has it, or it refuses the timeout. It isn't armed
+    /// then.
     pub fn open(path: &Path, timeout: Duration, note: &Path) -> io::Result<Self> {
         let mut state = State {
             device: None,

@@ -1,7 +1,9 @@
-//! Saves the watchdog's lease in a file, so that a restarted daemon doesn't feed the watchdog beyond the lease of its predecessor.
+//! Saves the watchdog's lease in a file, so that a restarted daemon doesn't feed the watchdog
+//! beyond the lease of its predecessor.
 //!
-//! The file's lines are: the kernel's boot id; the end of the lease by `CLOCK_MONOTONIC`, in milliseconds; the time within which the host
-//! has promised to be reset, in milliseconds; and the services, one on each line.
+//! The file's lines are: the kernel's boot id; the end of the lease by `CLOCK_MONOTONIC`, in
+//! milliseconds; the time within which the host has promised to be reset, in milliseconds; and the
+//! services, one on each line.
 
 use std::path::Path;
 use std::time::Duration;

@@ -48,7 +48,8 @@ pub(crate) async fn until(tables: &mut Receiver<Interfaces>, address: IpAddr, st
     told.unwrap();
 }
 
-/// Builds an action of an agent that isn't a clone, with parameters from a text like `name=value name=value`.
+/// Builds an action of an agent that isn't a clone, with parameters from a text like
+/// `name=value name=value`.
 pub(crate) fn action(agent: &str, operation: Operation, parameters: &str) -> Action {
     let pairs = parameters.split_whitespace().map(|pair| {
         let (name, value) = pair.split_once('=').unwrap();

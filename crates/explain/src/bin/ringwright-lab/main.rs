@@ -1,8 +1,9 @@
-//! The program `ringwright-lab`, which implements the commands for studying clusters: `explain`, `sim`, `decode`, `replay` and `bench`.
+//! The program `ringwright-lab`, which implements the commands for studying clusters: `explain`,
+//! `sim`, `decode`, `replay` and `bench`.
 //!
-//! Users never type its name: `ringwright` starts it for these commands. It is a separate program so that production hosts don't need the
-//! simulator. The module `command` defines the command line; `sim` and `bench` and the library
-//! do the work.
+//! Users never type its name: `ringwright` starts it for these commands. It is a separate program
+//! so that production hosts don't need the simulator. The module `command` defines the command
+//! line; `sim` and `bench` and the library do the work.
 
 mod bench;
 mod command;

@@ -1,6 +1,8 @@
-//! Rules that compare the nodelist with the hosts' own interfaces, routes and name resolution, as `ringwright collect` records them.
+//! Rules that compare the nodelist with the hosts' own interfaces, routes and name resolution, as
+//! `ringwright collect` records them.
 //!
-//! The logs of a missing address, a pulled cable and a wrong line in /etc/hosts look alike. These rules tell them apart.
+//! The logs of a missing address, a pulled cable and a wrong line in /etc/hosts look alike. These
+//! rules tell them apart.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -31,7 +33,8 @@ impl ListedAddress<'_> {
     }
 }
 
-/// Returns the corosync.conf of a host, or the first corosync.conf of the input if the host's own file is missing.
+/// Returns the corosync.conf of a host, or the first corosync.conf of the input if the host's own
+/// file is missing.
 pub(super) fn assumed_config<'a>(case: &'a Case, host: &HostEvidence) -> Option<&'a Config> {
     case.config_of(host).or(case.files.first())
 }
@@ -109,7 +112,8 @@ pub(super) fn inspected_hosts(case: &Case) -> impl Iterator<Item = (u32, &HostEv
     hosts.filter_map(move |host| Some((host.id.filter(is_unique)?, host)))
 }
 
-/// Returns the address of `owner` on a link: the first address that some host lists for `owner`, and that `owner` really has.
+/// Returns the address of `owner` on a link: the first address that some host lists for `owner`,
+/// and that `owner` really has.
 fn real_address(case: &Case, owner: &HostEvidence, link: u8) -> Option<IpAddr> {
     let listed = case
         .hosts
@@ -129,7 +133,8 @@ pub(crate) fn wrong_address(case: &Case) -> Option<Claim> {
         let wrong = inspected_hosts(case).filter_map(|(id, host)| {
             let listed = listed_address(case, host, node, link)?;
             let is_wrong = match listed.address {
-                // If nobody lists an address that the node has, the node lacks its address. `interface_fault` reports this fault.
+                // If nobody lists an address that the node has, the node lacks its address.
+                // `interface_fault` reports this fault.
                 Some(address) => address.is_loopback() || owner.state.interface_with(address).is_none() && real_address(case, owner, link).is_some(),
                 None => host.state.resolved.contains_key(listed.text),
             };
@@ -227,7 +232,8 @@ fn interface_fault(case: &Case, node: u32, host: &HostEvidence, link: u8) -> Opt
     ))
 }
 
-/// Returns the faults of interfaces and routes: if `is_cut_off`, of the hosts that have a fault on every link, and otherwise of the rest.
+/// Returns the faults of interfaces and routes: if `is_cut_off`, of the hosts that have a fault on
+/// every link, and otherwise of the rest.
 fn interface_faults(case: &Case, is_cut_off: bool) -> Vec<Claim> {
     let links = link_numbers(case);
     let mut claims = Vec::new();

@@ -1,7 +1,7 @@
 //! Rules about the quorum device (corosync-qdevice and its server, corosync-qnetd).
 //!
-//! They report that the device voted for one side of a split, or why its vote is missing. The evidence is the output of
-//! `corosync-quorumtool`, and the logs of corosync and corosync-qdevice.
+//! They report that the device voted for one side of a split, or why its vote is missing. The
+//! evidence is the output of `corosync-quorumtool`, and the logs of corosync and corosync-qdevice.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,8 @@ fn shown_vote(host: &HostEvidence) -> Option<(bool, Place)> {
     Some((votes > 0, *place))
 }
 
-/// Returns whether the device voted for a host that had lost at least half of its ring, according to its log.
+/// Returns whether the device voted for a host that had lost at least half of its ring, according
+/// to its log.
 fn logged_vote(host: &HostEvidence) -> Option<(bool, Place)> {
     let loss = losses(host).pop()?;
     let asked = host.log.iter().rposition(|entry| {
@@ -52,7 +53,8 @@ fn device_votes_for(host: &HostEvidence) -> Option<(bool, Place)> {
     shown_vote(host).or_else(|| logged_vote(host))
 }
 
-/// Returns the first host that has the device's vote if `has_vote` is true, or else the first that lacks it.
+/// Returns the first host that has the device's vote if `has_vote` is true, or else the first that
+/// lacks it.
 fn with_vote(case: &Case, has_vote: bool) -> Option<(&HostEvidence, Place)> {
     case.hosts.iter().find_map(|host| {
         let (_, place) = device_votes_for(host).filter(|(vote, _)| *vote == has_vote)?;
@@ -89,7 +91,8 @@ fn unplanned_outage(case: &Case) -> Option<&Outage> {
     case.outage.as_ref().filter(|outage| !outage.orderly)
 }
 
-/// Two halves of the cluster lost each other, and the device gave quorum to one of them, as it should.
+/// Two halves of the cluster lost each other, and the device gave quorum to one of them, as it
+/// should.
 pub(crate) fn device_chose_side(case: &Case) -> Option<Claim> {
     let outage = unplanned_outage(case)
         .filter(|outage| outage.is_mutual && !is_last_running(case, outage))?;
@@ -139,7 +142,8 @@ pub(crate) fn device_fails(case: &Case) -> Option<Claim> {
     })?;
     let name = case.host_name(host);
     Some(Claim {
-        // The daemon doesn't log when it works again, so only the tool's output proves that the error persists.
+        // The daemon doesn't log when it works again, so only the tool's output proves that the
+        // error persists.
         support: if shown_vote(host).is_some() {
             Support::Proof
         } else {
@@ -182,7 +186,8 @@ fn server_unreachable(case: &Case, host: &HostEvidence, entry: &Entry) -> Claim 
             .filter(|before| (-RETRY_MAX..=seconds).contains(before))
             .count()
     };
-    // If the errors began together with the split, the host lost its whole network, and the device isn't at fault.
+    // If the errors began together with the split, the host lost its whole network, and the device
+    // isn't at fault.
     if is_within(TOGETHER) > 0 && is_within(TOGETHER) == is_within(RETRY_MAX) {
         return Claim {
             support: Support::Inference,

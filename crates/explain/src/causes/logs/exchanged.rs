@@ -1,7 +1,9 @@
-//! Rules for a corosync.conf in which the addresses of two links are swapped, compared with the other nodes' files.
+//! Rules for a corosync.conf in which the addresses of two links are swapped, compared with the
+//! other nodes' files.
 //!
-//! knet only connects links with the same number, so such a node reaches nobody although its interfaces work. The rules compare the
-//! networks of the addresses that each daemon logs at its start.
+//! knet only connects links with the same number, so such a node reaches nobody although its
+//! interfaces work. The rules compare the networks of the addresses that each daemon logs at its
+//! start.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -17,7 +19,8 @@ const CHECK: &str = "grep -E 'nodeid|ring._addr' /etc/corosync/corosync.conf  # 
 const REMEDY: &str = "Copy the right file to all nodes, then restart corosync where it changed.";
 const MORE: &str = "knet connects link 0 to link 0 only. The interfaces themselves may be up.";
 
-/// Returns the network prefix of an address. Logs don't show its length, so this assumes the usual /24, or /64 for IPv6.
+/// Returns the network prefix of an address. Logs don't show its length, so this assumes the usual
+/// /24, or /64 for IPv6.
 fn network(address: &str) -> Option<Vec<u8>> {
     Some(match address.parse().ok()? {
         IpAddr::V4(address) => address.octets()[..3].to_vec(),
@@ -88,8 +91,8 @@ pub(crate) fn swapped_links(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns the rejected senders that use the port of one link but an address in the network of another link. The key is the link of the
-/// port, followed by the link of the network.
+/// Returns the rejected senders that use the port of one link but an address in the network of
+/// another link. The key is the link of the port, followed by the link of the network.
 fn mismatched_senders<'a>(
     case: &Case,
     host: &'a HostEvidence,
@@ -148,7 +151,8 @@ pub(crate) fn rejected_for_swapped_links(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns the host that has links in several networks, if no other log has any to compare them with.
+/// Returns the host that has links in several networks, if no other log has any to compare them
+/// with.
 fn only_host(case: &Case) -> Option<&HostEvidence> {
     let mut hosts = case.hosts.iter().filter(|host| !networks(host).is_empty());
     let host = hosts.next().filter(|_| hosts.next().is_none())?;
@@ -156,7 +160,8 @@ fn only_host(case: &Case) -> Option<&HostEvidence> {
     (all.len() > 1).then_some(host)
 }
 
-/// No link of a node has ever worked. Its log is the same whether they are exchanged, blocked or without addresses.
+/// No link of a node has ever worked. Its log is the same whether they are exchanged, blocked or
+/// without addresses.
 pub(crate) fn own_links(case: &Case) -> Option<Claim> {
     let host = only_host(case)?;
     let alone = never_there(case)?;

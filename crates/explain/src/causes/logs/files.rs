@@ -1,6 +1,8 @@
-//! Rules for corosync.conf files that differ between the nodes: outdated versions, other nodelists or votes, and refused reloads.
+//! Rules for corosync.conf files that differ between the nodes: outdated versions, other nodelists
+//! or votes, and refused reloads.
 //!
-//! If the user gave the files, the rules compare them directly. Otherwise they infer the difference from logs and `corosync-quorumtool`.
+//! If the user gave the files, the rules compare them directly. Otherwise they infer the difference
+//! from logs and `corosync-quorumtool`.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +65,8 @@ pub(crate) fn outdated_config_version(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Infers an outdated file from the other nodes' logs: a node that joins and cleanly leaves within a second has exited by itself.
+/// Infers an outdated file from the other nodes' logs: a node that joins and cleanly leaves within
+/// a second has exited by itself.
 fn outdated_as_others_see_it(case: &Case) -> Option<Claim> {
     let outage = case.outage.as_ref().filter(|outage| outage.orderly)?;
     let node = *outage
@@ -96,7 +99,8 @@ fn outdated_as_others_see_it(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns the hosts whose tools show the lowest and the highest `Expected votes`, if these differ, and the line with the highest.
+/// Returns the hosts whose tools show the lowest and the highest `Expected votes`, if these differ,
+/// and the line with the highest.
 fn different_votes(case: &Case) -> Option<(&HostEvidence, &HostEvidence, Place)> {
     let shown = case
         .hosts
@@ -181,8 +185,8 @@ fn listed_nodes(file: &Config) -> BTreeSet<u32> {
 struct Difference {
     /// Their ids.
     nodes: BTreeSet<u32>,
-    /// True if the newest file lacks all these nodes, false if it lists them all. `None` if it lists some, or if the versions don't tell
-    /// which file is newest.
+    /// True if the newest file lacks all these nodes, false if it lists them all. `None` if it
+    /// lists some, or if the versions don't tell which file is newest.
     is_removal: Option<bool>,
 }
 
@@ -214,7 +218,8 @@ fn difference(files: &[Config]) -> Option<Difference> {
     (!nodes.is_empty()).then_some(Difference { nodes, is_removal })
 }
 
-/// Returns true if the nodelists of these files differ, and [`removed`] or [`unlisted`] explains how.
+/// Returns true if the nodelists of these files differ, and [`removed`] or [`unlisted`] explains
+/// how.
 pub(crate) fn explains_nodelist_difference(files: &[Config]) -> bool {
     let has_ids = |file: &Config| file.nodes.iter().all(|node| node.id.is_some());
     files.iter().all(has_ids) && difference(files).is_some()
@@ -354,7 +359,8 @@ pub(crate) fn unlisted(case: &Case) -> Option<Claim> {
     if let Some(difference) = difference(&case.files) {
         return (difference.is_removal != Some(true)).then(|| missing_in_file(case, &difference));
     }
-    // If several files were given, they agree at this point, which rules this cause out. After a reload, `removed` applies instead.
+    // If several files were given, they agree at this point, which rules this cause out. After a
+    // reload, `removed` applies instead.
     if recent_reload(case).is_some()
         || case.lacks_nodelist()
         || case.files.len() > 1

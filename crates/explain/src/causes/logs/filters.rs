@@ -1,4 +1,5 @@
-//! The rule that finds the firewall rules which drop the cluster's packets. They are the only evidence that shows a direction.
+//! The rule that finds the firewall rules which drop the cluster's packets. They are the only
+//! evidence that shows a direction.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -93,7 +94,8 @@ fn blocked(case: &Case, node: u32, host: &HostEvidence) -> BTreeMap<Share, Block
     all
 }
 
-/// Returns a claim for each firewall that drops packets: on all links if `is_on_all_links`, and otherwise on only some.
+/// Returns a claim for each firewall that drops packets: on all links if `is_on_all_links`, and
+/// otherwise on only some.
 fn claims(case: &Case, is_on_all_links: bool) -> Vec<Claim> {
     let all_links = link_numbers(case);
     let found = inspected_hosts(case)

@@ -1,6 +1,7 @@
 //! Rules for a link that went down and came back while the ring kept working over another link.
 //!
-//! corosync logs this only at the level `info`, so users tend to miss it until the other link fails too.
+//! corosync logs this only at the level `info`, so users tend to miss it until the other link fails
+//! too.
 
 use std::collections::{BTreeMap, BTreeSet};
 

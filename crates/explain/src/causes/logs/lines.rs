@@ -1,7 +1,8 @@
 //! Rules that turn single lines from the dictionary of messages into claims.
 //!
-//! A line of the kernel or of another program may name the cause of an incident. These rules relate such lines to the time and the node
-//! at which the ring's problem began. If nothing else explains the evidence, they give the meaning of its most serious line.
+//! A line of the kernel or of another program may name the cause of an incident. These rules relate
+//! such lines to the time and the node at which the ring's problem began. If nothing else explains
+//! the evidence, they give the meaning of its most serious line.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +16,8 @@ use crate::logs::known::{KnownMessage, Role};
 use crate::logs::notes::Note;
 use crate::logs::symptom;
 
-/// Another program's log line may explain a problem that begins up to `.0` seconds after the line, or up to `.1` seconds before it.
+/// Another program's log line may explain a problem that begins up to `.0` seconds after the line,
+/// or up to `.1` seconds before it.
 const NOTE_SPAN: (f64, f64) = (60.0, 15.0);
 
 /// The maximum number of different lines with one role that become claims.
@@ -38,8 +40,8 @@ fn claim_from_note(case: &Case, note: &Note, support: Support, why: &str) -> Opt
     })
 }
 
-/// Returns the different lines with this role that were logged when the ring's problem began, and not repaired before it. If the ring
-/// shows no problem, lines at any time count.
+/// Returns the different lines with this role that were logged when the ring's problem began, and
+/// not repaired before it. If the ring shows no problem, lines at any time count.
 fn timely_notes<'a>(view: &IncidentView<'a>, role: Role) -> Vec<&'a Note> {
     let all = &view.case.notes.timed;
     let onset = view.onset().filter(|it| it.at.is_some()).map(time);
@@ -74,7 +76,8 @@ fn timely_notes<'a>(view: &IncidentView<'a>, role: Role) -> Vec<&'a Note> {
         .collect()
 }
 
-/// Returns the support that a line about a fault gives, by whether its host is the `suspected` node.
+/// Returns the support that a line about a fault gives, by whether its host is the `suspected`
+/// node.
 fn support_of_fault(view: &IncidentView<'_>, suspected: Option<u32>, note: &Note) -> Support {
     let case = view.case;
     let writer = case
@@ -88,7 +91,8 @@ fn support_of_fault(view: &IncidentView<'_>, suspected: Option<u32>, note: &Note
     };
     let is_suspected =
         suspected.is_some_and(|node| writer.is_some_and(|it| it.id == node) || is_named(node));
-    // A line that also occurred long before, or a bond that has failed over, makes it doubtful that this line is the cause.
+    // A line that also occurred long before, or a bond that has failed over, makes it doubtful that
+    // this line is the cause.
     let is_doubt = |it: &Note| {
         let is_long_before = it
             .at
@@ -104,8 +108,8 @@ fn support_of_fault(view: &IncidentView<'_>, suspected: Option<u32>, note: &Note
     {
         return Support::Proof;
     }
-    // A host that loses its own network reports the other nodes as lost. So the ring's events only clear the host if it has stayed in a
-    // ring with others, or if they are from other hosts.
+    // A host that loses its own network reports the other nodes as lost. So the ring's events only
+    // clear the host if it has stayed in a ring with others, or if they are from other hosts.
     let is_cleared =
         writer.is_none_or(|it| it.losses.last().is_some_and(|loss| loss.members.len() > 1));
     let is_about_other =
@@ -185,7 +189,8 @@ pub(crate) fn reported_error(case: &Case) -> Option<Claim> {
     })
 }
 
-/// The resource manager reports an error about resources. A status in which they all run shows that the error is over.
+/// The resource manager reports an error about resources. A status in which they all run shows that
+/// the error is over.
 pub(crate) fn reported_scheduler_error(case: &Case) -> Option<Claim> {
     let is_over = case.is_collected
         && find_in_status(case, |it| {
@@ -203,7 +208,8 @@ pub(crate) fn reported_scheduler_error(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns a claim for the most informative of the errors that `counts` accepts. Errors that another rule evaluates are left out.
+/// Returns a claim for the most informative of the errors that `counts` accepts. Errors that
+/// another rule evaluates are left out.
 fn best_error(case: &Case, counts: impl Fn(&Note) -> bool) -> Option<Claim> {
     let errors = case
         .notes
@@ -218,7 +224,8 @@ fn best_error(case: &Case, counts: impl Fn(&Note) -> bool) -> Option<Claim> {
                 .is_some_and(|host| host.has_event(|it| matches!(it, LogEvent::Ended(Some(_)))))
     };
     let errors = errors.filter(|it| !has_exited(it) && counts(it));
-    // An exit status, or the failure of a whole part, follows from the error that was logged just before it.
+    // An exit status, or the failure of a whole part, follows from the error that was logged just
+    // before it.
     let is_vague = |note: &Note| {
         note.program == "systemd" || note.known.is_some_and(KnownMessage::refers_to_another_line)
     };
@@ -234,7 +241,8 @@ fn best_error(case: &Case, counts: impl Fn(&Note) -> bool) -> Option<Claim> {
     claim_from_note(case, note, support, "Its log says so")
 }
 
-/// Returns the claim for the most serious symptom, unless the logs show a working ring, in which such lines come and go.
+/// Returns the claim for the most serious symptom, unless the logs show a working ring, in which
+/// such lines come and go.
 pub(crate) fn reported_symptom(case: &Case) -> Option<Claim> {
     let is_working = |event: &LogEvent| matches!(event, LogEvent::Ready | LogEvent::Quorate(true));
     if case.is_collected || case.hosts.iter().any(|host| host.has_event(is_working)) {

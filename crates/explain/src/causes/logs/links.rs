@@ -1,6 +1,8 @@
-//! Helpers for the rules that deal with the network: the state and ports of the links between nodes, and commands to test them.
+//! Helpers for the rules that deal with the network: the state and ports of the links between
+//! nodes, and commands to test them.
 //!
-//! The information is merged from logs, the output of `corosync-cfgtool`, and the corosync.conf files.
+//! The information is merged from logs, the output of `corosync-cfgtool`, and the corosync.conf
+//! files.
 
 use std::collections::BTreeMap;
 
@@ -30,7 +32,8 @@ fn address(case: &Case, node: u32) -> Option<String> {
     case.address_of(node).map(str::to_owned).or_else(name)
 }
 
-/// Returns a command that tests the path to a node. If neither its address nor its host name is known, the command lists the links.
+/// Returns a command that tests the path to a node. If neither its address nor its host name is
+/// known, the command lists the links.
 pub(crate) fn ping_command(case: &Case, node: u32) -> String {
     address(case, node).map_or_else(
         || "corosync-cfgtool -n".to_owned(),
@@ -102,7 +105,8 @@ pub(crate) fn links(case: &Case) -> LinkStates {
                 _ => {}
             }
         }
-        // Only knet measures links: with udp and udpu, the tool shows the members of a ring, perhaps of an old one.
+        // Only knet measures links: with udp and udpu, the tool shows the members of a ring,
+        // perhaps of an old one.
         if let Some((place, links)) = host.links.last().filter(|(_, links)| links.is_knet) {
             works.extend(
                 links
@@ -115,7 +119,8 @@ pub(crate) fn links(case: &Case) -> LinkStates {
     works
 }
 
-/// Returns true if links to a node only ever go down together. The fault is then in something that they share, not in one link.
+/// Returns true if links to a node only ever go down together. The fault is then in something that
+/// they share, not in one link.
 pub(crate) fn are_at_once(case: &Case) -> bool {
     let of_host = |host: &HostEvidence| {
         let down: Vec<(u32, u8, &Entry)> = host

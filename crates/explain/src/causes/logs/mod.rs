@@ -1,9 +1,11 @@
 //! Rules that look for causes in logs and in the output of tools.
 //!
-//! A rule is a function that takes the parsed evidence, a `Case`, and returns a claim if it finds its cause. Its doc comment describes
-//! that cause. The catalogue in the parent module lists and runs the rules.
+//! A rule is a function that takes the parsed evidence, a `Case`, and returns a claim if it finds
+//! its cause. Its doc comment describes that cause. The catalogue in the parent module lists and
+//! runs the rules.
 //!
-//! Faults of a running ring leave ambiguous traces, so `weigh` scores them instead, using `suspects` and `clues`.
+//! Faults of a running ring leave ambiguous traces, so `weigh` scores them instead, using
+//! `suspects` and `clues`.
 
 pub(super) mod addresses;
 mod clues;

@@ -1,4 +1,5 @@
-//! Rules for network faults that affect whole nodes or links: isolated nodes, partitions, and a redundant link that is down.
+//! Rules for network faults that affect whole nodes or links: isolated nodes, partitions, and a
+//! redundant link that is down.
 //!
 //! A broken path between just two nodes is the subject of the module `path`.
 
@@ -206,12 +207,14 @@ pub(crate) fn one_link(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns true if another link is known: with a single link, the ring would not survive its failure.
+/// Returns true if another link is known: with a single link, the ring would not survive its
+/// failure.
 fn has_other_link(case: &Case, works: &LinkStates, link: u8) -> bool {
     link > 0 || works.keys().any(|(.., other)| *other != link) || case.has_links()
 }
 
-/// Returns a host and the rings that corosync 2.x has marked as faulty there. That version names its own interface, not a peer.
+/// Returns a host and the rings that corosync 2.x has marked as faulty there. That version names
+/// its own interface, not a peer.
 fn faulty_interfaces(case: &Case) -> Option<(String, BTreeMap<u8, Place>)> {
     case.hosts.iter().find_map(|host| {
         let mut faulty = BTreeMap::new();
@@ -227,8 +230,8 @@ fn faulty_interfaces(case: &Case) -> Option<(String, BTreeMap<u8, Place>)> {
     })
 }
 
-/// If all broken links have the same number, returns the node at which they all end, that number, and a line that shows it. The name is
-/// `None` if the links have no common end.
+/// If all broken links have the same number, returns the node at which they all end, that number,
+/// and a line that shows it. The name is `None` if the links have no common end.
 fn broken_link(case: &Case) -> Option<(Option<String>, u8, Place)> {
     let works = links(case);
     let down: Vec<_> = works.iter().filter(|(_, (works, _))| !works).collect();

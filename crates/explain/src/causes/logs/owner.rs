@@ -1,4 +1,5 @@
-//! Rules for a node's address that leads to the wrong place: to another machine, or to the loopback interface.
+//! Rules for a node's address that leads to the wrong place: to another machine, or to the loopback
+//! interface.
 //!
 //! The first is found by comparing `ip neigh` on one host with `ip link` or `ip neigh` on another,
 //! the second in the daemon's log.

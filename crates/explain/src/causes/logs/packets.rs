@@ -1,6 +1,8 @@
-//! Rules for packets that arrive but are dropped, because the nodes differ in key, cipher, transport, version, addresses or ports.
+//! Rules for packets that arrive but are dropped, because the nodes differ in key, cipher,
+//! transport, version, addresses or ports.
 //!
-//! Both sides log such packets, so most of the work is to find out which node is the one that differs from the rest.
+//! Both sides log such packets, so most of the work is to find out which node is the one that
+//! differs from the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -12,7 +14,8 @@ use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
-/// The number of dropped packets from which they count as a fault. A few may also be dropped while a key is being changed.
+/// The number of dropped packets from which they count as a fault. A few may also be dropped while
+/// a key is being changed.
 const DROPPED_MIN: usize = 3;
 
 /// The first port that Linux gives to a socket that asks for none.
@@ -45,7 +48,8 @@ struct DroppedPackets<'a> {
     first: Place,
 }
 
-/// Returns the hosts that still drop packets. `read` gives a packet's sender and length, as far as the log has them.
+/// Returns the hosts that still drop packets. `read` gives a packet's sender and length, as far as
+/// the log has them.
 fn hosts_dropping_packets<'a>(
     case: &'a Case,
     read: impl Fn(&'a LogEvent) -> Option<(Option<&'a str>, Option<u32>)>,
@@ -85,7 +89,8 @@ fn hosts_dropping_packets<'a>(
     case.hosts.iter().filter_map(of_host).collect()
 }
 
-/// Returns the least number of nodes that have these addresses. A node has one in the network of each link.
+/// Returns the least number of nodes that have these addresses. A node has one in the network of
+/// each link.
 fn count_nodes<'a>(case: &Case, addresses: impl Iterator<Item = &'a str> + Clone) -> usize {
     let nodes: Option<BTreeSet<u32>> = addresses.clone().map(|it| case.node_of(it)).collect();
     if let Some(nodes) = nodes {
@@ -101,8 +106,8 @@ fn count_nodes<'a>(case: &Case, addresses: impl Iterator<Item = &'a str> + Clone
     networks.into_values().max().unwrap_or(0)
 }
 
-/// Returns the name of the node that differs from the others, and whether its own log shows that. Such a node drops the packets of several
-/// nodes, while the others only drop packets from it.
+/// Returns the name of the node that differs from the others, and whether its own log shows that.
+/// Such a node drops the packets of several nodes, while the others only drop packets from it.
 fn outlier(case: &Case, all: &[DroppedPackets<'_>]) -> (Option<String>, bool) {
     let drops_several =
         |dropped: &&DroppedPackets<'_>| count_nodes(case, dropped.senders.keys().copied()) > 1;
@@ -193,7 +198,8 @@ pub(crate) fn unreadable_packets(case: &Case) -> Option<Claim> {
         _ => "corosync.conf",
     };
     Some(Claim {
-        // Not certain: address translation changes ports too, and packets without a known sender may be from another cluster or version.
+        // Not certain: address translation changes ports too, and packets without a known sender
+        // may be from another cluster or version.
         support: if difference == Difference::Transport && !names_transport(&all) || !has_senders || outlier.is_none() && (all.len() == 1 || case.nodes.len() != 2) { Support::Inference } else { Support::Comparison },
         cause: cause(difference, outlier.as_deref(), is_in_log),
         check: match difference {
@@ -261,7 +267,8 @@ fn difference(case: &Case, all: &[DroppedPackets<'_>]) -> Difference {
     }
 }
 
-/// Returns the answer's cause. `outlier` is the node that differs, if known; `is_in_log` is true if its own log shows that.
+/// Returns the answer's cause. `outlier` is the node that differs, if known; `is_in_log` is true if
+/// its own log shows that.
 fn cause(difference: Difference, outlier: Option<&str>, is_in_log: bool) -> String {
     let what = match difference {
         Difference::Key => "key",

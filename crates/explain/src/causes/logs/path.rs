@@ -1,6 +1,7 @@
 //! Rules for a broken path between two nodes, both of which still reach the other nodes.
 //!
-//! corosync can't settle on a membership in such a network, so the typical sign is that the same nodes form one ring after another.
+//! corosync can't settle on a membership in such a network, so the typical sign is that the same
+//! nodes form one ring after another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +13,12 @@ use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
-/// This many successive rings with the same members show that the members hear a node that can't join them.
+/// This many successive rings with the same members show that the members hear a node that can't
+/// join them.
 const SAME_RINGS_MIN: usize = 3;
 
-/// This many successive messages about a missing token, without a new ring, also show a node that is heard but can't join.
+/// This many successive messages about a missing token, without a new ring, also show a node that
+/// is heard but can't join.
 const SILENCES_MIN: usize = 6;
 
 /// A node doesn't hear another one, but the rest hears both: the same nodes form ring after ring.
@@ -60,7 +63,8 @@ pub(crate) fn no_path(case: &Case) -> Option<Claim> {
             format!("{one} and {other} have no path to each other; the others hear both."),
             format!("corosync-cfgtool -n  # on {one} and {other}: which is not `connected`"),
         ),
-        // Without knet's links, the logs show neither the other end of the broken path nor its direction.
+        // Without knet's links, the logs show neither the other end of the broken path nor its
+        // direction.
         (None, nodes) => {
             let name = if let [node] = nodes {
                 case.name(*node)
@@ -73,7 +77,8 @@ pub(crate) fn no_path(case: &Case) -> Option<Claim> {
             )
         }
     };
-    // Random packet loss can also keep a node out of the ring. In that case links go down and up, or the log says nothing about links.
+    // Random packet loss can also keep a node out of the ring. In that case links go down and up,
+    // or the log says nothing about links.
     let is_clear =
         has_ends && !outside.is_empty() && !case.is_truncated && !case.hosts.iter().any(came_back);
     Some(Claim {
@@ -137,7 +142,8 @@ fn broken_link(case: &Case) -> Option<(String, String)> {
         })
 }
 
-/// Returns true if a node other than `by` has no working link to `node` either. The fault is then not just in the path between the two.
+/// Returns true if a node other than `by` has no working link to `node` either. The fault is then
+/// not just in the path between the two.
 fn is_lost_elsewhere(works: &LinkStates, by: u32, node: u32) -> bool {
     let mut others: BTreeMap<u32, bool> = BTreeMap::new();
     for ((other, ..), (works, _)) in works
@@ -156,8 +162,9 @@ fn same_rings(host: &HostEvidence, is_knet: bool) -> Option<(&Entry, &BTreeSet<u
         .collect();
     // A node that left may have returned at once.
     let is_same = |entry: &&Entry| matches!(&entry.event, LogEvent::Ring { joined, left, .. } if joined == left);
-    // Without knet there are no messages about links. One repeated ring is then enough if it comes well after a loss, and if either the log
-    // ends with such rings or the token was late in between.
+    // Without knet there are no messages about links. One repeated ring is then enough if it comes
+    // well after a loss, and if either the log ends with such rings or the token was late in
+    // between.
     let mut twos = rings.windows(2).enumerate().filter(|_| !is_knet);
     let last = twos.find_map(|(index, two)| {
         let is_loss = matches!(&two[0].event, LogEvent::Ring { joined, left, .. } if joined.is_empty() && !left.is_empty());
@@ -182,7 +189,8 @@ fn same_rings(host: &HostEvidence, is_knet: bool) -> Option<(&Entry, &BTreeSet<u
     Some((same[0], members))
 }
 
-/// Returns where a host stops receiving the token, without being alone: it hears other nodes, but not all of them hear it.
+/// Returns where a host stops receiving the token, without being alone: it hears other nodes, but
+/// not all of them hear it.
 fn lasting_silence(host: &HostEvidence) -> Option<&Entry> {
     let is_about = |event: &LogEvent| {
         matches!(
@@ -291,7 +299,8 @@ fn unlinked_member(case: &Case) -> Option<(u32, u32, Place, Support)> {
     })
 }
 
-/// A host lost several nodes, but only its links to one of them are down: the others followed that node into another ring.
+/// A host lost several nodes, but only its links to one of them are down: the others followed that
+/// node into another ring.
 fn half_linked(case: &Case) -> Option<(u32, u32, Place, Support)> {
     let works = links(case);
     case.hosts.iter().find_map(|host| {

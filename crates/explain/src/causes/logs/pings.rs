@@ -1,7 +1,9 @@
-//! Rules for the pings that `ringwright collect` sends between all nodes, and for the nodes that it doesn't reach.
+//! Rules for the pings that `ringwright collect` sends between all nodes, and for the nodes that it
+//! doesn't reach.
 //!
-//! A ping needs both directions, so it never shows which direction fails. A network may also filter pings and pass the cluster's packets,
-//! so unanswered pings only count between nodes that have lost each other.
+//! A ping needs both directions, so it never shows which direction fails. A network may also filter
+//! pings and pass the cluster's packets, so unanswered pings only count between nodes that have
+//! lost each other.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -80,7 +82,8 @@ fn common_node(pairs: &BTreeMap<Pair, Tally>) -> Option<u32> {
         .find(|node| pairs.keys().all(|pair| pair.0 == *node || pair.1 == *node))
 }
 
-/// Describes where the faulty `pairs` are, as in "to n3" or "between n1 and n3". Also returns a node at which to look.
+/// Describes where the faulty `pairs` are, as in "to n3" or "between n1 and n3". Also returns a
+/// node at which to look.
 fn location(
     case: &Case,
     pairs: &BTreeMap<Pair, Tally>,
@@ -224,7 +227,8 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
         case.host(node)
             .is_some_and(|host| host.no_daemon.is_none() && host.state.tool_timeout.is_none())
     };
-    // If no ping at all is answered, pings may only be filtered. That is ruled out if no two nodes have a ring either.
+    // If no ping at all is answered, pings may only be filtered. That is ruled out if no two nodes
+    // have a ring either.
     let is_everywhere = silent.len() == count;
     if is_everywhere
         && (case.nodes.len() < 3 || !silent.keys().all(|pair| have_lost_each_other(case, *pair)))
@@ -272,7 +276,8 @@ pub(crate) fn all_pings_lost(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns true if `ssh` has tried to reach a node at an address that is none of its ring addresses, according to its `messages`.
+/// Returns true if `ssh` has tried to reach a node at an address that is none of its ring
+/// addresses, according to its `messages`.
 fn was_tried_elsewhere(case: &Case, node: u32, messages: &str) -> bool {
     let own: Vec<IpAddr> = case
         .hosts
@@ -302,7 +307,8 @@ fn was_tried_elsewhere(case: &Case, node: u32, messages: &str) -> bool {
             .any(|addresses| !addresses.is_empty() && addresses.iter().all(|it| !own.contains(it)))
 }
 
-/// Returns the nodes that are in no ring and that answer pings, or with `answers` false, that answer no ping.
+/// Returns the nodes that are in no ring and that answer pings, or with `answers` false, that
+/// answer no ping.
 fn missing_nodes(case: &Case, answers: bool) -> impl Iterator<Item = u32> {
     let pings: Vec<_> = link_numbers(case)
         .into_iter()
@@ -339,7 +345,8 @@ fn silent_nodes(case: &Case) -> BTreeSet<u32> {
 
 /// A missing node's kernel answers pings and accepts connections, but its sshd says nothing.
 pub(crate) fn paused_host(case: &Case) -> Option<Claim> {
-    // The pings are needed too: behind a jump host, ssh gives the same message for a host that is off.
+    // The pings are needed too: behind a jump host, ssh gives the same message for a host that is
+    // off.
     missing_nodes(case, true).find_map(|node| {
         let name = case.name(node);
         let (_, place) = case

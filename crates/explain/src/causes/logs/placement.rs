@@ -1,4 +1,5 @@
-//! Asks the scheduler why the resources of a collected CIB can't run, as `ringwright place --why` does.
+//! Asks the scheduler why the resources of a collected CIB can't run, as `ringwright place --why`
+//! does.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +9,12 @@ use ringwright_scheduler::{NodeOverview, Options, Placement, overview, place};
 
 use crate::logs::untrusted::safe_name;
 
-/// The most scores and relations between instances that the scheduler may have to keep for a foreign file.
+/// The most scores and relations between instances that the scheduler may have to keep for a
+/// foreign file.
 const SCORES_MAX: usize = 500_000;
 
-/// Returns an estimate of the number of scores and relations. A few bytes can ask for thousands of instances.
+/// Returns an estimate of the number of scores and relations. A few bytes can ask for thousands of
+/// instances.
 fn scores(xml: &str) -> Option<usize> {
     let document = roxmltree::Document::parse(xml).ok()?;
     let count = |tag| {
@@ -37,7 +40,8 @@ fn scores(xml: &str) -> Option<usize> {
     let scores = (count("primitive") + 3 * count("bundle"))
         .checked_mul(instances)?
         .checked_mul(nodes)?;
-    // A constraint may relate each pair of its resources, and a tag or a template stands for many resources.
+    // A constraint may relate each pair of its resources, and a tag or a template stands for many
+    // resources.
     let referred = (count("obj_ref")
         + document
             .descendants()

@@ -1,6 +1,8 @@
-//! Rules about the daemon's process: it was stopped, died, exited with an error, refuses to start, or doesn't run.
+//! Rules about the daemon's process: it was stopped, died, exited with an error, refuses to start,
+//! or doesn't run.
 //!
-//! The evidence is the daemon's own log, the messages of systemd and the kernel, and tools that fail to connect.
+//! The evidence is the daemon's own log, the messages of systemd and the kernel, and tools that
+//! fail to connect.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -92,8 +94,8 @@ fn stopped_hosts(case: &Case) -> Vec<CleanStop> {
     stopped.collect()
 }
 
-/// Returns the hosts whose logs show a normal exit of corosync but no stop request. An exit because of an outdated file looks the same, but
-/// is preceded by a message, so it is left out.
+/// Returns the hosts whose logs show a normal exit of corosync but no stop request. An exit because
+/// of an outdated file looks the same, but is preceded by a message, so it is left out.
 fn ended_hosts(case: &Case) -> Vec<CleanStop> {
     let ended = case.hosts.iter().filter_map(|host| {
         let last = last_lifecycle_entry(host).filter(|last| last.event == LogEvent::Ended(None))?;
@@ -103,7 +105,8 @@ fn ended_hosts(case: &Case) -> Vec<CleanStop> {
     ended.collect()
 }
 
-/// Returns the nodes without a log that left the ring cleanly, according to the others, and have not returned.
+/// Returns the nodes without a log that left the ring cleanly, according to the others, and have
+/// not returned.
 fn cleanly_departed(case: &Case) -> Vec<CleanStop> {
     let mut gone: BTreeMap<u32, Place> = BTreeMap::new();
     for host in &case.hosts {
@@ -156,7 +159,8 @@ fn lack_quorum(case: &Case) -> bool {
     })
 }
 
-/// Returns true if the `stopped` node was already gone when other nodes lost each other, so that its stop doesn't explain the outage.
+/// Returns true if the `stopped` node was already gone when other nodes lost each other, so that
+/// its stop doesn't explain the outage.
 fn is_unrelated(case: &Case, stopped: u32) -> bool {
     let outage = case
         .outage
@@ -174,7 +178,8 @@ pub(crate) fn stopped(case: &Case) -> Option<Claim> {
     }
     let is_ended = !is_in_log && !stopped.is_empty();
     let is_orderly = case.outage.as_ref().is_some_and(|outage| outage.orderly);
-    // A stopped host whose id is unknown may be one of the departed nodes, and would be listed twice.
+    // A stopped host whose id is unknown may be one of the departed nodes, and would be listed
+    // twice.
     let has_ids = stopped.iter().all(|(id, ..)| id.is_some());
     if has_ids && (is_in_log || is_orderly) {
         stopped.extend(cleanly_departed(case));
@@ -185,7 +190,8 @@ pub(crate) fn stopped(case: &Case) -> Option<Claim> {
     let names: BTreeSet<&str> = stopped.iter().map(|(_, name, _)| name.as_str()).collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
     let is_blocked = lack_quorum(case);
-    // The opposite is never claimed: a daemon that refuses an outdated file also stops in order, and its message may be missing.
+    // The opposite is never claimed: a daemon that refuses an outdated file also stops in order,
+    // and its message may be missing.
     let what = if is_blocked && !is_other {
         "No quorum: "
     } else {
@@ -266,8 +272,8 @@ fn fatal_error(host: &HostEvidence) -> Option<(&HostEvidence, &Entry, &String)> 
     }
     let mut errors = host.entries(|event| matches!(event, LogEvent::Error(_)));
     let mut all = host.entries(|event| matches!(event, LogEvent::Message(_)));
-    // The last error may only say that a part has failed, so the dictionary's specific entries come first. Syslog has no
-    // levels, so the last message of all is the last resort.
+    // The last error may only say that a part has failed, so the dictionary's specific entries come
+    // first. Syslog has no levels, so the last message of all is the last resort.
     let is_specific = |event: &LogEvent| {
         let (LogEvent::Error(text) | LogEvent::Message(text)) = event else {
             return false;
@@ -424,7 +430,8 @@ pub(crate) fn does_not_start(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Fits a message into the line of an answer, beside a citation of `place` columns, by leaving out a general part before or after it.
+/// Fits a message into the line of an answer, beside a citation of `place` columns, by leaving out
+/// a general part before or after it.
 fn shortened(text: &str, place: usize) -> &str {
     let is_long = text.len() + place + " ().".len() > TEXT_MAX;
     let specific = text
@@ -534,7 +541,8 @@ pub(crate) fn frozen(case: &Case) -> Option<Claim> {
                 "was paused by a signal or a debugger, and still is",
                 "`pkill -CONT 'corosync|ringwrightd'` there, or end the debugger.",
             ),
-            // Any process is in this state for a moment, so it only counts together with a tool that got no answer.
+            // Any process is in this state for a moment, so it only counts together with a tool
+            // that got no answer.
             'D' if host.state.tool_timeout.is_some() => (
                 "hangs in the kernel, or is frozen",
                 "Repair its storage, or thaw its file systems or control group.",

@@ -1,6 +1,8 @@
-//! Rules for a missing quorum: votes that are absent or expected wrongly, and nodes that wait for each other after a cold start.
+//! Rules for a missing quorum: votes that are absent or expected wrongly, and nodes that wait for
+//! each other after a cold start.
 //!
-//! Most of the evidence is the output of `corosync-quorumtool`. The opposite fault, quorum on both sides, is in the module `split`.
+//! Most of the evidence is the output of `corosync-quorumtool`. The opposite fault, quorum on both
+//! sides, is in the module `split`.
 
 use std::collections::BTreeSet;
 
@@ -141,7 +143,8 @@ struct WaitingHost<'a> {
     expected: u32,
 }
 
-/// Returns the host's state if it is still waiting for all nodes, according to its tools or else its log.
+/// Returns the host's state if it is still waiting for all nodes, according to its tools or else
+/// its log.
 fn waiting_for_all<'a>(case: &Case, host: &'a HostEvidence) -> Option<WaitingHost<'a>> {
     let blocked = host.last_quorum().filter(|(_, quorum)| {
         !quorum.quorate
@@ -179,7 +182,8 @@ fn waiting_for_all<'a>(case: &Case, host: &'a HostEvidence) -> Option<WaitingHos
     })
 }
 
-/// After a cold start, two groups of nodes both run and wait for each other. `present` holds the members of the first host's ring.
+/// After a cold start, two groups of nodes both run and wait for each other. `present` holds the
+/// members of the first host's ring.
 fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> Option<Claim> {
     let one = all.first().filter(|_| !present.is_empty())?;
     let (other, members) = all.iter().find_map(|other| {
@@ -192,7 +196,8 @@ fn wait_apart(case: &Case, all: &[WaitingHost<'_>], present: &BTreeSet<u32>) -> 
     let (a, b) = (case.host_name(one.host), case.host_name(other.host));
     let shown = |waiting: &WaitingHost<'_>| waiting.host.last_quorum().is_some();
     Some(Claim {
-        // The log of a killed process looks the same, so only the tools' output proves that both still run.
+        // The log of a killed process looks the same, so only the tools' output proves that both
+        // still run.
         support: if shown(one) && shown(other) { Support::Proof } else { Support::Inference },
         cause: format!("{a} and {b} both run, but can't reach each other."),
         check: format!("{}; nft list ruleset  # on {a}, then the reverse", ping_command(case, *members.first()?)),
@@ -222,7 +227,8 @@ pub(crate) fn waits_for_all(case: &Case) -> Option<Claim> {
         return Some(answer);
     }
     let missing = case.others(&present);
-    // Ending the wait is only safe if no other part of the cluster runs, and only the missing nodes themselves can show that.
+    // Ending the wait is only safe if no other part of the cluster runs, and only the missing nodes
+    // themselves can show that.
     let is_down = |node: &u32| {
         case.host(*node)
             .is_some_and(|host| host.no_daemon.is_some())
@@ -274,7 +280,8 @@ pub(crate) fn too_few_votes(case: &Case) -> Option<Claim> {
     }
     let who = case.list(missing);
     Some(Claim {
-        // With more evidence than one node's tools, other rules may find out why the votes are missing.
+        // With more evidence than one node's tools, other rules may find out why the votes are
+        // missing.
         support: if case.hosts.len() == 1 && case.hosts[0].log.is_empty() { Support::Proof } else { Support::Inference },
         cause: format!(
             "No quorum: {} of {} votes are there, and {} are needed.",

@@ -1,4 +1,5 @@
-//! Rules for what Pacemaker's status shows: missing fence devices, unfenced or offline nodes, failing agents, and maintenance mode.
+//! Rules for what Pacemaker's status shows: missing fence devices, unfenced or offline nodes,
+//! failing agents, and maintenance mode.
 //!
 //! The evidence is the output of `crm_mon`, `pcs status` or `ringwright status`, and the CIB.
 
@@ -29,7 +30,8 @@ fn list(names: &BTreeSet<String>) -> String {
     names.join(", ")
 }
 
-/// Returns the singular text `one` if there is exactly one name, and otherwise the plural text `several`.
+/// Returns the singular text `one` if there is exactly one name, and otherwise the plural text
+/// `several`.
 fn singular_or_plural<'a>(names: &BTreeSet<String>, one: &'a str, several: &'a str) -> &'a str {
     if names.len() == 1 { one } else { several }
 }
@@ -78,7 +80,8 @@ pub(crate) fn no_coordinator(case: &Case) -> Option<Claim> {
 /// Two nodes each print a status that counts the other as lost, so both run.
 pub(crate) fn lost_each_other(case: &Case) -> Option<Claim> {
     let all: Vec<_> = case.hosts.iter().flat_map(|host| &host.resources).collect();
-    // Two outputs that were pasted without their prompts are read as one, so an output is also compared with itself.
+    // Two outputs that were pasted without their prompts are read as one, so an output is also
+    // compared with itself.
     let (one, other, names) = all
         .iter()
         .flat_map(|one| all.iter().map(move |other| (one, other)))
@@ -116,7 +119,8 @@ pub(crate) fn lost_each_other(case: &Case) -> Option<Claim> {
     })
 }
 
-/// A lost node wasn't fenced. No status shows whether that node is off, so the remedy never tells Pacemaker that it is.
+/// A lost node wasn't fenced. No status shows whether that node is off, so the remedy never tells
+/// Pacemaker that it is.
 pub(crate) fn unfenced(case: &Case) -> Option<Claim> {
     if lost_each_other(case).is_some() {
         return None;
@@ -176,7 +180,8 @@ fn stop_reasons(case: &Case, place: Place, status: &Resources) -> BTreeMap<Strin
     reasons
 }
 
-/// The configuration lets a resource run nowhere, according to `ringwright status` or to the scheduler.
+/// The configuration lets a resource run nowhere, according to `ringwright status` or to the
+/// scheduler.
 pub(crate) fn has_no_place(case: &Case) -> Option<Claim> {
     let (place, status) = find_in_status(case, |it| {
         it.quorate != Some(false) && !it.lacks_coordinator && !it.stopped.is_empty()
@@ -234,7 +239,8 @@ pub(crate) fn has_no_place(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns the failure that explains most. A status lists a failure until it is cleaned up, even if the resource has long been restarted.
+/// Returns the failure that explains most. A status lists a failure until it is cleaned up, even if
+/// the resource has long been restarted.
 fn main_failure<'a>(case: &Case, status: &'a Resources) -> Option<&'a FailedAction> {
     if status.stopped.is_empty() {
         // A failure from which the resource has recovered isn't the cause of anything else.

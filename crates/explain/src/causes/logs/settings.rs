@@ -1,4 +1,5 @@
-//! Rules that compare each node's own corosync.conf and key with those of the other nodes, and with what its daemon is using.
+//! Rules that compare each node's own corosync.conf and key with those of the other nodes, and with
+//! what its daemon is using.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,8 +12,9 @@ use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::Place;
 
-/// Returns the support for a mistake in a file. A running daemon may not have read that file yet, so the mistake is only proven to be the
-/// cause if one of the `nodes` that it concerns is missing from the largest ring.
+/// Returns the support for a mistake in a file. A running daemon may not have read that file yet,
+/// so the mistake is only proven to be the cause if one of the `nodes` that it concerns is missing
+/// from the largest ring.
 pub(super) fn support_if_missing(case: &Case, nodes: &[u32]) -> Support {
     let running = case.hosts.iter().filter(|host| host.no_daemon.is_none());
     let largest = running
@@ -116,9 +118,11 @@ pub(crate) fn differing_setting(case: &Case) -> Option<Claim> {
     })
 }
 
-/// Returns the nodes that a host's running daemon lists, a line that shows them, and the support that this line gives.
+/// Returns the nodes that a host's running daemon lists, a line that shows them, and the support
+/// that this line gives.
 fn running_nodelist(host: &HostEvidence) -> Option<(BTreeSet<u32>, Place, Support)> {
-    // `corosync-cfgtool -s` names every listed node, but a copy of its output may be cut off. The expected votes confirm it.
+    // `corosync-cfgtool -s` names every listed node, but a copy of its output may be cut off. The
+    // expected votes confirm it.
     let shown = host
         .links
         .iter()
@@ -161,7 +165,8 @@ fn running_nodelist(host: &HostEvidence) -> Option<(BTreeSet<u32>, Place, Suppor
     })
 }
 
-/// A daemon uses an own address that its file no longer has, as with the sample file of a package. Only a restart changes the address.
+/// A daemon uses an own address that its file no longer has, as with the sample file of a package.
+/// Only a restart changes the address.
 fn not_restarted(case: &Case, host: &HostEvidence) -> Option<Claim> {
     let position = host.settings.get("nodelist.local_node_pos")?;
     let address = host

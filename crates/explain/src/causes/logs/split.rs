@@ -95,7 +95,8 @@ pub(crate) fn quorate_alone(case: &Case) -> Option<Claim> {
     if two_node(case).or_else(|| both_quorate(case)).is_some() {
         return None;
     }
-    // A quorum device may have given it its vote, and a truncated line may be the one that is missing.
+    // A quorum device may have given it its vote, and a truncated line may be the one that is
+    // missing.
     if case.has_device || case.is_truncated {
         return None;
     }
@@ -244,7 +245,8 @@ pub(crate) struct Side {
     place: Place,
 }
 
-/// Outputs that are more than this many seconds apart may be from successive restarts, so they don't prove a split brain.
+/// Outputs that are more than this many seconds apart may be from successive restarts, so they
+/// don't prove a split brain.
 const SAME_TIME: f64 = 300.0;
 
 impl Side {
@@ -268,7 +270,8 @@ pub(crate) fn quorate_side(host: &HostEvidence) -> Option<Side> {
             place: *place,
         });
     }
-    // A killed process leaves its last message about quorum in the log; the next one logs none while it has no quorum.
+    // A killed process leaves its last message about quorum in the log; the next one logs none
+    // while it has no quorum.
     let is_about = |event: &LogEvent| {
         matches!(
             event,

@@ -1,7 +1,9 @@
-//! The candidate causes of problems in a running ring, each with weights for the clues that speak for and against it.
+//! The candidate causes of problems in a running ring, each with weights for the clues that speak
+//! for and against it.
 //!
-//! The module `weigh` adds up the weights, and reports the best candidates. The weights were tuned on the recordings of
-//! `python3 benches/scripts/unseen` of commit 7d43e271: 1 is a hint, 3 is a clear sign, and 6 or more is almost decisive.
+//! The module `weigh` adds up the weights, and reports the best candidates. The weights were tuned
+//! on the recordings of `python3 benches/scripts/unseen` of commit 7d43e271: 1 is a hint, 3 is a
+//! clear sign, and 6 or more is almost decisive.
 
 use super::clues::{
     ALL_ALONE, ALL_LINKS, ALL_PAUSED, ANOTHER_ASKS, ASKS, CAME_BACK, Clue, DELAYED, FLAPS, GAVE_UP,
@@ -35,8 +37,9 @@ pub(super) enum Detail {
 
 /// A candidate cause, with its texts and its weights.
 pub(super) struct Suspect {
-    /// The cause's text. In all three texts, `NODE` is replaced by the suspected node, `ADDRESS` by its address, `BOTH` by the two nodes
-    /// involved, `MTU_KEY` by the transport's option for the MTU, and `DETAIL` as `detail` says.
+    /// The cause's text. In all three texts, `NODE` is replaced by the suspected node, `ADDRESS` by
+    /// its address, `BOTH` by the two nodes involved, `MTU_KEY` by the transport's option for the
+    /// MTU, and `DETAIL` as `detail` says.
     pub(super) cause: &'static str,
     /// A command that tells this cause from every cause that comes later in [`SUSPECTS`].
     pub(super) check: &'static str,
@@ -48,7 +51,8 @@ pub(super) struct Suspect {
     pub(super) detail: Detail,
     /// The cause's weight before any clue is counted.
     pub(super) base: i32,
-    /// The cause is only considered if one of these clues is found. If the list is empty, any clue about the node is enough.
+    /// The cause is only considered if one of these clues is found. If the list is empty, any clue
+    /// about the node is enough.
     pub(super) needs: &'static [Clue],
     /// A clue that no other cause explains.
     pub(super) proof: Option<Clue>,
@@ -73,7 +77,8 @@ const DEFAULTS: Suspect = Suspect {
     clues: &[],
 };
 
-/// All candidate causes. If two have the same weight, the later one wins, because it is more common.
+/// All candidate causes. If two have the same weight, the later one wins, because it is more
+/// common.
 #[rustfmt::skip]
 pub(super) const SUSPECTS: &[Suspect] = &[
     Suspect {

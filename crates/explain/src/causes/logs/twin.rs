@@ -1,6 +1,7 @@
 //! Rules for two machines that run as the same node, such as a virtual machine and its clone.
 //!
-//! The other nodes talk to whichever of the two sent ARP last, so the node seems to drop out and return, or to be in two rings at once.
+//! The other nodes talk to whichever of the two sent ARP last, so the node seems to drop out and
+//! return, or to be in two rings at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,8 @@ use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::{Entry, Place};
 
-/// The number of switches between the two machines that is needed as evidence. A single one looks like a very quick restart.
+/// The number of switches between the two machines that is needed as evidence. A single one looks
+/// like a very quick restart.
 const CHANGES_MIN: usize = 2;
 
 fn answer(case: &Case, node: u32, support: Support, why: String) -> Claim {
@@ -28,7 +30,8 @@ fn answer(case: &Case, node: u32, support: Support, why: String) -> Claim {
     }
 }
 
-/// A node is in two rings with the same sequence number. That is impossible for one daemon, whose ring numbers always increase.
+/// A node is in two rings with the same sequence number. That is impossible for one daemon, whose
+/// ring numbers always increase.
 pub(crate) fn in_two_rings(case: &Case) -> Option<Claim> {
     let mut seen: BTreeMap<(u32, &str), (&str, &Entry)> = BTreeMap::new();
     for host in &case.hosts {
@@ -43,7 +46,8 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Claim> {
                 let Some((other, first)) = seen.insert((node, number), (id, entry)) else {
                     continue;
                 };
-                // The numbers start again if a node loses its files, so the two rings must also be close in time.
+                // The numbers start again if a node loses its files, so the two rings must also be
+                // close in time.
                 let times = entry.at.zip(first.at);
                 let is_together =
                     times.is_some_and(|(at, first)| at.since(first).abs() <= TOGETHER);
@@ -58,7 +62,8 @@ pub(crate) fn in_two_rings(case: &Case) -> Option<Claim> {
     None
 }
 
-/// A node drops out and is back at once, again and again, while knet's heartbeats are always answered.
+/// A node drops out and is back at once, again and again, while knet's heartbeats are always
+/// answered.
 pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Claim> {
     if in_two_rings(case).is_some() {
         return None;
@@ -77,7 +82,8 @@ pub(crate) fn repeatedly_replaced(case: &Case) -> Option<Claim> {
     Some(answer(case, node, Support::Inference, why))
 }
 
-/// Returns a node that, in this host's log, repeatedly left the ring while its link stayed up, and the last line that shows it.
+/// Returns a node that, in this host's log, repeatedly left the ring while its link stayed up, and
+/// the last line that shows it.
 fn replaced_in(host: &HostEvidence) -> Option<(u32, Place)> {
     // How often each node was lost since its link came up.
     let mut losses: BTreeMap<u32, usize> = BTreeMap::new();

@@ -1,7 +1,7 @@
 //! A view of an incident's logs that is arranged for evaluating clues.
 //!
-//! It contains only the events since the ring was last healthy, so that an earlier, unrelated fault doesn't count. The modules `clues` and
-//! `weigh` work on this view.
+//! It contains only the events since the ring was last healthy, so that an earlier, unrelated fault
+//! doesn't count. The modules `clues` and `weigh` work on this view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use crate::logs::event::LogEvent;
 use crate::logs::host::HostEvidence;
 use crate::logs::input::Entry;
 
-/// A problem that is followed by this many quiet seconds, and a sign of health, is taken as unrelated to a later loss of a node.
+/// A problem that is followed by this many quiet seconds, and a sign of health, is taken as
+/// unrelated to a later loss of a node.
 const QUIET_MIN: f64 = 4.0;
 
 /// Returns an entry's time in seconds, or 0 if it has none.
@@ -160,7 +161,8 @@ impl<'a> IncidentView<'a> {
         first.min_by(|one, other| time(one).total_cmp(&time(other)))
     }
 
-    /// Returns the earliest time, in seconds, at which another node noticed that `node` was missing.
+    /// Returns the earliest time, in seconds, at which another node noticed that `node` was
+    /// missing.
     pub(super) fn absence_noticed_at(&self, node: u32) -> Option<f64> {
         let of_log = |log: &HostLog<'_>| {
             let loss = log
@@ -190,7 +192,8 @@ impl<'a> IncidentView<'a> {
     }
 }
 
-/// Returns the time in seconds at which the ring was last healthy before it lost a node, or `f64::MIN` if there is no such time.
+/// Returns the time in seconds at which the ring was last healthy before it lost a node, or
+/// `f64::MIN` if there is no such time.
 fn last_healthy(case: &Case) -> f64 {
     let Some(lost) = case
         .outage
@@ -253,7 +256,8 @@ fn link_outages<'a>(log: &HostLog<'a>) -> Vec<LinkOutage<'a>> {
         || log
             .host
             .has_event(|it| matches!(it, LogEvent::OwnAddress { link: 1.., .. }));
-    // An excerpt may lack the lines that say that no link is left. A token problem at about the same time then shows it.
+    // An excerpt may lack the lines that say that no link is left. A token problem at about the
+    // same time then shows it.
     let is_last = |down: &Entry| {
         let mut near = log
             .entries

@@ -1,7 +1,7 @@
 //! Finds the most likely causes of problems in a running ring by weighing clues.
 //!
-//! For every pair of a candidate cause (from `suspects`) and a node, it adds up the weights of the clues that the logs show, and reports
-//! the best two.
+//! For every pair of a candidate cause (from `suspects`) and a node, it adds up the weights of the
+//! clues that the logs show, and reports the best two.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,7 +18,8 @@ use crate::logs::case::{Case, losses};
 use crate::logs::event::LogEvent;
 use crate::logs::input::Place;
 
-/// A claim counts as proven if its proof was found, and its weight exceeds that of every other cause by at least this much.
+/// A claim counts as proven if its proof was found, and its weight exceeds that of every other
+/// cause by at least this much.
 const LEAD_MIN: i32 = 3;
 
 /// A claim counts as an inference if it has at least this weight, and a lead over the other causes.
@@ -27,7 +28,8 @@ const LIKELY_MIN: i32 = 4;
 /// The node id that stands for "some node" in a hypothesis.
 const ANY: u32 = 0;
 
-/// The assumption that a candidate cause applies to a particular node, with the clues for and against it.
+/// The assumption that a candidate cause applies to a particular node, with the clues for and
+/// against it.
 struct Hypothesis {
     /// The index in [`SUSPECTS`].
     index: usize,
@@ -104,8 +106,8 @@ fn hypotheses(view: &IncidentView<'_>) -> Vec<Hypothesis> {
     all
 }
 
-/// Returns true if the ring had a problem that is worth weighing. That isn't so if another rule explains an outage that only the tools
-/// show, or if nothing but a link has changed.
+/// Returns true if the ring had a problem that is worth weighing. That isn't so if another rule
+/// explains an outage that only the tools show, or if nothing but a link has changed.
 fn has_trouble(view: &IncidentView<'_>) -> bool {
     let case = view.case;
     if let Some(outage) = case
@@ -214,7 +216,8 @@ fn fill_placeholders(view: &IncidentView<'_>, it: &Hypothesis, text: &str) -> St
         .map_or_else(|| text.clone(), |rest| format!("Some{rest}"))
 }
 
-/// Converts a hypothesis to an answer. Its strongest clue becomes the evidence, and all clues go into the details.
+/// Converts a hypothesis to an answer. Its strongest clue becomes the evidence, and all clues go
+/// into the details.
 fn answer(view: &IncidentView<'_>, it: &Hypothesis, support: Support) -> Claim {
     let line =
         |(_, says, place): &(i32, &str, Place)| format!("{says} ({}).", view.case.cite(*place));
@@ -232,7 +235,8 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, support: Support) -> Claim {
         }
     };
     let suspect = it.suspect();
-    // If the node was excluded after missing pings and came straight back, the failure detection was too aggressive.
+    // If the node was excluded after missing pings and came straight back, the failure detection
+    // was too aggressive.
     let is_false_positive = view.logs.iter().any(|log| {
         log.find(|event| *event == LogEvent::Unpinged(it.node))
             .is_some()
@@ -260,7 +264,8 @@ fn answer(view: &IncidentView<'_>, it: &Hypothesis, support: Support) -> Claim {
     }
 }
 
-/// Returns the best explanation of the problem in the ring. Unless that is certain, the second best follows as its rival.
+/// Returns the best explanation of the problem in the ring. Unless that is certain, the second best
+/// follows as its rival.
 pub(crate) fn best_ring_answer(case: &Case) -> Vec<Claim> {
     let view = IncidentView::new(case);
     let all = if has_trouble(&view) {
@@ -293,7 +298,8 @@ pub(crate) fn best_ring_answer(case: &Case) -> Vec<Claim> {
         return vec![first];
     };
     let second = answer(&view, rival, Support::Rival);
-    // A cause's check only tells it from the causes after it in the list, so use the check of the earlier one.
+    // A cause's check only tells it from the causes after it in the list, so use the check of the
+    // earlier one.
     if rival.index < best.index {
         first.check.clone_from(&second.check);
     }

@@ -1,7 +1,7 @@
 //! Cause E: the configuration file, port or key differs between nodes.
 //!
-//! Its simulated faults edit one machine's file or key before the cluster starts. In a capture, it shows as other ports or unreadable
-//! datagrams.
+//! Its simulated faults edit one machine's file or key before the cluster starts. In a capture, it
+//! shows as other ports or unreadable datagrams.
 
 use ringwright_step::Implementation;
 

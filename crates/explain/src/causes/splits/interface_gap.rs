@@ -1,7 +1,7 @@
 //! Cause A: a node's interface is reconfigured while corosync runs, and is missing for a moment.
 //!
-//! Old versions of corosync then fall back to 127.0.0.1, and may abort. The simulated faults take the interface down and up, either while
-//! the node is still alone or while it is a member.
+//! Old versions of corosync then fall back to 127.0.0.1, and may abort. The simulated faults take
+//! the interface down and up, either while the node is still alone or while it is a member.
 
 use ringwright_step::Implementation;
 
@@ -63,7 +63,8 @@ fn signs(implementation: Implementation, _: bool) -> &'static [&'static str] {
     }
 }
 
-/// Supports cause A if the node's address disappeared or it used 127.0.0.1. Rules it out if the node or its machine kept sending.
+/// Supports cause A if the node's address disappeared or it used 127.0.0.1. Rules it out if the
+/// node or its machine kept sending.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let silent = |node| {
@@ -133,7 +134,8 @@ const FAULTS: &[Fault] = &[
     },
 ];
 
-/// Takes the victim's interface down and removes its addresses at `from` seconds, and restores them `length` seconds later.
+/// Takes the victim's interface down and removes its addresses at `from` seconds, and restores them
+/// `length` seconds later.
 fn gap(builder: &mut ScheduleBuilder, from: f64, length: f64) {
     let victim = builder.victim;
     builder.add_command(from, format_args!("down {victim}"));

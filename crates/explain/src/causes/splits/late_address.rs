@@ -1,6 +1,7 @@
 //! Cause D: a node's address is still missing when corosync starts, typically at boot.
 //!
-//! Without knet the daemon exits, and nothing restarts it. The simulated faults delay either the address or the link.
+//! Without knet the daemon exits, and nothing restarts it. The simulated faults delay either the
+//! address or the link.
 
 use ringwright_step::Implementation;
 
@@ -56,7 +57,8 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// Supports cause D if a node never sent anything and its port or address was unreachable. Rules it out if the node sent something.
+/// Supports cause D if a node never sent anything and its port or address was unreachable. Rules it
+/// out if the node sent something.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(|kind| *kind == FactKind::AddressMissing, ""),

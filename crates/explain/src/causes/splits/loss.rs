@@ -1,6 +1,7 @@
 //! Cause G: the network loses packets at random.
 //!
-//! The simulated fault drops 5 to 30 % of all datagrams. Totem retransmits them, but knet takes links down when its pings are lost.
+//! The simulated fault drops 5 to 30 % of all datagrams. Totem retransmits them, but knet takes
+//! links down when its pings are lost.
 
 use ringwright_step::Implementation;
 
@@ -52,7 +53,8 @@ fn signs(_: Implementation, is_knet: bool) -> &'static [&'static str] {
     }
 }
 
-/// Never supports cause G, because a loss of up to 30 % doesn't split a ring. Rules it out if no retransmission was requested.
+/// Never supports cause G, because a loss of up to 30 % doesn't split a ring. Rules it out if no
+/// retransmission was requested.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment::default();
     let lost = case.because_all(

@@ -1,6 +1,7 @@
 //! Cause I: all links of a node are in the same network, so they give no redundancy.
 //!
-//! The simulated fault cuts the network of link 0, which only splits the cluster if the files have this flaw. Captures don't show it.
+//! The simulated fault cuts the network of link 0, which only splits the cluster if the files have
+//! this flaw. Captures don't show it.
 
 use ringwright_step::Implementation;
 

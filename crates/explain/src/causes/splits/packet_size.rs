@@ -1,7 +1,7 @@
 //! Cause J: packets above a certain size are lost, as in a tunnel with a smaller MTU.
 //!
-//! The simulated fault limits the packet length on one node's paths, and then has a client send a long message. Captures aren't evaluated
-//! for it.
+//! The simulated fault limits the packet length on one node's paths, and then has a client send a
+//! long message. Captures aren't evaluated for it.
 
 use ringwright_step::Implementation;
 
@@ -57,8 +57,9 @@ const FAULTS: &[Fault] = &[Fault {
     draw: long_packets,
 }];
 
-/// Limits the packet length as a tunnel would, which takes 20 to 300 bytes of each packet and adds delay. One long message is enough: it
-/// never arrives, and the requests for it keep the token busy.
+/// Limits the packet length as a tunnel would, which takes 20 to 300 bytes of each packet and adds
+/// delay. One long message is enough: it never arrives, and the requests for it keep the token
+/// busy.
 fn long_packets(builder: &mut ScheduleBuilder) {
     let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     let longest = builder.rng.range(1172, 1452);

@@ -1,6 +1,7 @@
 //! Cause C: packets are lost in one direction or on one path, as with a firewall or a cut cable.
 //!
-//! The simulated faults cut various sets of paths, permanently or for a while. In a capture, it shows as a node that never answers another.
+//! The simulated faults cut various sets of paths, permanently or for a while. In a capture, it
+//! shows as a node that never answers another.
 
 use ringwright_step::Implementation;
 use ringwright_totem::NodeId;
@@ -113,8 +114,8 @@ fn judge(case: &Case<'_>) -> Assessment {
     )
 }
 
-/// Checks for a cut cable: a node that was silent but kept running sent datagrams that nobody received, unless its interface
-/// was gone.
+/// Checks for a cut cable: a node that was silent but kept running sent datagrams that nobody
+/// received, unless its interface was gone.
 fn judge_cut(case: &Case<'_>, assessment: &mut Assessment) {
     for &(node, _) in &case.outside {
         let Some((ReturnState::OwnRing, fact)) = case.return_after_silence(node) else {
@@ -294,7 +295,8 @@ fn halves(builder: &mut ScheduleBuilder) {
     cut_later(builder, &directions);
 }
 
-/// Returns true if `port-flaps` applies. It is left out where `path-flaps` covers it, that is, if the symptom names no node.
+/// Returns true if `port-flaps` applies. It is left out where `path-flaps` covers it, that is, if
+/// the symptom names no node.
 fn one_node_on_knet(question: &Question) -> bool {
     let symptom = question.symptom;
     on_knet(question) && (symptom.and_then(Symptom::node).is_some() || !several_on_knet(question))
@@ -304,7 +306,8 @@ fn several_on_knet(question: &Question) -> bool {
     on_knet(question) && question.setup.machines.len() > 2
 }
 
-/// Cuts the network of the first link for a while. Some runs end during the failure, others after it.
+/// Cuts the network of the first link for a while. Some runs end during the failure, others after
+/// it.
 fn flap(builder: &mut ScheduleBuilder, directions: &str) {
     let at = builder.draw_time(RING_FORMED, RING_FORMED + 1.0);
     let observed_for = 4.4 * builder.token + 5.0;

@@ -1,6 +1,7 @@
 //! Cause F: a machine or its daemon is paused for longer than the token timeout.
 //!
-//! In a capture, a paused node differs from one that was cut off by how it returns: it is still on its old ring.
+//! In a capture, a paused node differs from one that was cut off by how it returns: it is still on
+//! its old ring.
 
 use ringwright_step::Implementation;
 use ringwright_totem::NodeId;
@@ -42,8 +43,8 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     ]
 }
 
-/// Supports cause F if the node was silent for a while and then continued on its old ring. A node that kept running would have formed a
-/// ring of its own.
+/// Supports cause F if the node was silent for a while and then continued on its old ring. A node
+/// that kept running would have formed a ring of its own.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(|kind| *kind == FactKind::Paused, ""),

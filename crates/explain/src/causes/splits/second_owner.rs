@@ -1,6 +1,7 @@
 //! Cause B: a second machine has a node's IP address.
 //!
-//! The other nodes then send to whichever machine answers ARP first. A capture shows it by the Ethernet addresses.
+//! The other nodes then send to whichever machine answers ARP first. A capture shows it by the
+//! Ethernet addresses.
 
 use ringwright_step::Implementation;
 
@@ -46,7 +47,8 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     ]
 }
 
-/// Supports cause B if two machines claim an address, or if frames for an address go to another machine than the one that sends from it.
+/// Supports cause B if two machines claim an address, or if frames for an address go to another
+/// machine than the one that sends from it.
 fn judge(case: &Case<'_>) -> Assessment {
     let mut assessment = Assessment {
         supported: case.because_all(

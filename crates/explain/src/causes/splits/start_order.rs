@@ -1,6 +1,7 @@
 //! Cause H: the order in which the nodes start.
 //!
-//! Users often suspect it, but by itself it never splits a cluster. It is simulated so that the report can say so.
+//! Users often suspect it, but by itself it never splits a cluster. It is simulated so that the
+//! report can say so.
 
 use ringwright_step::Implementation;
 
@@ -39,7 +40,8 @@ fn signs(_: Implementation, _: bool) -> &'static [&'static str] {
     &["all nodes together within a second of the last start"]
 }
 
-/// Supports cause H only if several nodes send from one address, and rules it out if each sends from its own.
+/// Supports cause H only if several nodes send from one address, and rules it out if each sends
+/// from its own.
 fn judge(case: &Case<'_>) -> Assessment {
     let shared = case.because_all(|kind| matches!(kind, FactKind::SharedAddress { .. }), "");
     let speakers = case

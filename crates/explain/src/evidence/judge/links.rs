@@ -1,6 +1,7 @@
 //! Queries for the judges that are based on knet's pings.
 //!
-//! Pings show a broken path or a paused daemon even if the capture contains no readable Totem traffic.
+//! Pings show a broken path or a paused daemon even if the capture contains no readable Totem
+//! traffic.
 
 use super::{Assessment, Case};
 use crate::evidence::fact::{CapturePoint, FactKind};
@@ -34,7 +35,8 @@ impl Case<'_> {
         }
     }
 
-    /// Returns a reason for a pause if the capture was taken on the paused host: pings arrived there, but got no answer for a while.
+    /// Returns a reason for a pause if the capture was taken on the paused host: pings arrived
+    /// there, but got no answer for a while.
     pub(crate) fn pause_on_capturing_host(&self) -> Option<Reason> {
         let CapturePoint::OnHost(host) = self.facts.capture_point else {
             return None;

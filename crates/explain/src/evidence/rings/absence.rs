@@ -1,6 +1,7 @@
 //! Detects silent nodes, and the ring with which they come back.
 //!
-//! A running node that hears no other forms its own ring; a paused one is still on the ring that the other nodes have left.
+//! A running node that hears no other forms its own ring; a paused one is still on the ring that
+//! the other nodes have left.
 
 use std::iter;
 
@@ -9,7 +10,8 @@ use ringwright_totem::{NodeId, RingId};
 use super::{PARTITION_MIN, Partition, Rings, Visibility};
 use crate::evidence::fact::{FactKind, Position, ReturnState};
 
-/// Minimum duration of a reported silence in seconds: with corosync's default timing, an idle ring passes a token every 0.7 s.
+/// Minimum duration of a reported silence in seconds: with corosync's default timing, an idle ring
+/// passes a token every 0.7 s.
 pub(crate) const SILENCE_MIN: f64 = 1.5;
 
 /// Difference between the sequence numbers of successive rings; a starting daemon first adds one.
@@ -27,8 +29,9 @@ pub(crate) struct Sighting {
 }
 
 impl Rings {
-    /// Returns the silences and how each one ends. If all traffic is seen, these are the silences of all nodes; otherwise only
-    /// those of nodes outside the ring, because only a node that looks for other rings sends to all.
+    /// Returns the silences and how each one ends. If all traffic is seen, these are the silences
+    /// of all nodes; otherwise only those of nodes outside the ring, because only a node that looks
+    /// for other rings sends to all.
     pub(super) fn silences(
         &self,
         visibility: Visibility,
@@ -47,7 +50,8 @@ impl Rings {
             let next = signs.iter().skip(1).map(Some).chain(iter::once(None));
             for (last, next) in signs.iter().zip(next) {
                 let until = next.map_or(self.end, |next| next.at);
-                // A silence that ended before the others declared the node failed did not cause the split.
+                // A silence that ended before the others declared the node failed did not cause the
+                // split.
                 let counts = split.is_none_or(|split| {
                     split.members.contains(&node) || split.lasts_during(last.at, until)
                 });
@@ -59,7 +63,8 @@ impl Rings {
         silences
     }
 
-    /// Returns the fact of a silence that began at `from`, and of the node's return with `next`. A node that left cleanly isn't silent.
+    /// Returns the fact of a silence that began at `from`, and of the node's return with `next`. A
+    /// node that left cleanly isn't silent.
     fn silence(
         &self,
         node: NodeId,
@@ -79,7 +84,8 @@ impl Rings {
         }
     }
 
-    /// Returns when the last common ring was heard before the split; a member that is listening retransmits its token.
+    /// Returns when the last common ring was heard before the split; a member that is listening
+    /// retransmits its token.
     fn last_shared_ring(
         &self,
         node: NodeId,
@@ -115,8 +121,8 @@ impl Rings {
             .any(|at| at > from.seconds + 0.5 && at < until.seconds)
     }
 
-    /// Returns what a node's first datagram after a silence shows; `None` if the node is already on a ring with the others. With knet,
-    /// pings come before the first datagram that names a ring.
+    /// Returns what a node's first datagram after a silence shows; `None` if the node is already on
+    /// a ring with the others. With knet, pings come before the first datagram that names a ring.
     fn comes_back(&self, node: NodeId, from: Position, first: &Sighting) -> Option<FactKind> {
         let mut later = self.sightings.get(&node)?.iter();
         let first = later.find(|sighting| sighting.at >= first.at && sighting.ring.is_some())?;
@@ -176,7 +182,8 @@ mod tests {
         }
     }
 
-    /// Returns the facts that node 1 sees. It hears node 3 until 5 s, and again at 13 s with this datagram.
+    /// Returns the facts that node 1 sees. It hears node 3 until 5 s, and again at 13 s with this
+    /// datagram.
     fn inside(back: RingInfo) -> Vec<FactKind> {
         let mut rings = Rings::default();
         let mark = |tick: u32| Position {

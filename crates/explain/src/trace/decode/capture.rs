@@ -1,6 +1,7 @@
 //! Reads a capture file, or standard input, and yields its datagrams and control packets.
 //!
-//! This is the entry point of `decode`. It chains `frames` (the file format), `packet` (link layer and IP) and `knet`.
+//! This is the entry point of `decode`. It chains `frames` (the file format), `packet` (link layer
+//! and IP) and `knet`.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -60,8 +61,8 @@ pub enum Item {
     },
 }
 
-/// Iterates over the frames of a capture file in order; a frame with several datagrams yields each of them. Messages are extracted
-/// from knet's packets.
+/// Iterates over the frames of a capture file in order; a frame with several datagrams yields each
+/// of them. Messages are extracted from knet's packets.
 pub struct Capture {
     /// The file's name, for error messages.
     name: String,
@@ -169,7 +170,8 @@ impl Capture {
             Ok(Content::Fragment) => Item::Fragment,
             Ok(Content::Sctp) => Item::Sctp,
             Ok(Content::Other) => Item::Other,
-            // A frame that was truncated by the snapshot length fails to parse; name that cause rather than the parser's error.
+            // A frame that was truncated by the snapshot length fails to parse; name that cause
+            // rather than the parser's error.
             Err(_) if cut => Item::Broken {
                 frame,
                 time,

@@ -1,6 +1,7 @@
 //! A list of named values, as the common form of every decoded frame and message.
 //!
-//! The modules `frame` and `message` build these lists. The one-line output, the long listing and the JSON are all generated from them.
+//! The modules `frame` and `message` build these lists. The one-line output, the long listing and
+//! the JSON are all generated from them.
 
 use std::io::{self, Write};
 

@@ -1,6 +1,7 @@
 //! Converts Totem frames (tokens, joins and so on) to named values for printing.
 //!
-//! The names follow corosync's source code. The content of multicast frames is decoded by `streams` and `message`.
+//! The names follow corosync's source code. The content of multicast frames is decoded by `streams`
+//! and `message`.
 
 use ringwright_totem::wire::{
     Commit, Extension, Frame, HoldCancel, Join, Mcast, MergeDetect, Token,

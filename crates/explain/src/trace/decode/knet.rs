@@ -1,6 +1,8 @@
-//! Reads the packets of kronosnet (knet) in a capture: it decrypts them, reassembles fragmented messages, and drops duplicates.
+//! Reads the packets of kronosnet (knet) in a capture: it decrypts them, reassembles fragmented
+//! messages, and drops duplicates.
 //!
-//! The module `capture` passes every UDP datagram through here. What comes out is either a Totem frame or a [`Signal`], such as a ping.
+//! The module `capture` passes every UDP datagram through here. What comes out is either a Totem
+//! frame or a [`Signal`], such as a ping.
 
 mod batch;
 mod pings;
@@ -82,12 +84,14 @@ enum Receiver {
 /// A node's message: sender, receiver, and knet's number for it.
 type MessageId = (NodeId, Receiver, u16);
 
-/// After this many consecutive datagrams from a socket that the key doesn't decrypt, it is only tried on every [`MISSES_STEP`]th. That
-/// saves time if most datagrams belong to other programs or use another key.
+/// After this many consecutive datagrams from a socket that the key doesn't decrypt, it is only
+/// tried on every [`MISSES_STEP`]th. That saves time if most datagrams belong to other programs or
+/// use another key.
 const MISSES_MAX: u32 = 256;
 /// See [`MISSES_MAX`].
 const MISSES_STEP: u32 = 16;
-/// For a host that isn't known to have the key, only this many undecryptable datagrams are searched for a batch of packets.
+/// For a host that isn't known to have the key, only this many undecryptable datagrams are searched
+/// for a batch of packets.
 const SEARCHES_MAX: u32 = 8;
 
 /// Reads packets. Messages are counted once per receiver, even if they arrive on several links.
@@ -99,12 +103,13 @@ pub(super) struct Reader {
     opened: u64,
     /// Number of datagrams from a socket since the last one that the key decrypted.
     misses: BTreeMap<SocketAddr, u32>,
-    /// The length in bytes of each packet in the last encrypted batch. A batch is several packets that the kernel passed on as one datagram
-    /// (segmentation offload).
+    /// The length in bytes of each packet in the last encrypted batch. A batch is several packets
+    /// that the kernel passed on as one datagram (segmentation offload).
     batch_packet_len: Option<usize>,
     /// The node that each address belongs to, learnt from its packets.
     nodes: BTreeMap<IpAddr, NodeId>,
-    /// For each address, the length in bytes of the HMAC after its unencrypted packets, derived from its pings.
+    /// For each address, the length in bytes of the HMAC after its unencrypted packets, derived
+    /// from its pings.
     tags: BTreeMap<IpAddr, usize>,
     /// The state of reassembly and duplicate detection, by sender and receiver.
     inboxes: BTreeMap<(NodeId, Receiver), Inbox>,
@@ -190,7 +195,8 @@ impl Reader {
             .collect()
     }
 
-    /// Returns the packets in a captured datagram, and their encryption; none if it can't be decrypted, or isn't of knet.
+    /// Returns the packets in a captured datagram, and their encryption; none if it can't be
+    /// decrypted, or isn't of knet.
     fn packets(&mut self, datagram: &Datagram) -> (Vec<Bytes>, Suite) {
         let (payload, from) = (&datagram.payload, datagram.from.ip());
         if let Some(opener) = &mut self.opener {
@@ -215,7 +221,8 @@ impl Reader {
         if !batch::is_clear(payload) {
             return (Vec::new(), Suite::CLEAR);
         }
-        // Only pings have a fixed length from which the HMAC's length follows; ringwright's pongs are longer.
+        // Only pings have a fixed length from which the HMAC's length follows; ringwright's pongs
+        // are longer.
         let is_ping = payload[1] == 0x81;
         if let Some(tag) = payload.len().checked_sub(PING_LEN).filter(|_| is_ping)
             && Hash::ALL.iter().any(|hash| hash.tag_len() == tag)
@@ -353,8 +360,8 @@ fn is_totem(payload: &[u8]) -> bool {
     payload.starts_with(&[low, high, VERSION]) || payload.starts_with(&[high, low, VERSION])
 }
 
-/// Returns true if a datagram looks like encrypted knet: whole blocks after a salt and before an HMAC, between two sockets with the
-/// same unprivileged port.
+/// Returns true if a datagram looks like encrypted knet: whole blocks after a salt and before an
+/// HMAC, between two sockets with the same unprivileged port.
 fn is_encrypted(datagram: &Datagram) -> bool {
     let mut hashes = Hash::ALL.into_iter().filter(|&hash| hash != Hash::None);
     let has_blocks = |hash: Hash| {

@@ -1,6 +1,7 @@
 //! Link-layer information in a capture: Ethernet addresses, ARP, and ICMP errors.
 //!
-//! `ringwright explain` uses it to find duplicate addresses, machines that are off, and closed ports.
+//! `ringwright explain` uses it to find duplicate addresses, machines that are off, and closed
+//! ports.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr};
@@ -93,7 +94,8 @@ pub struct Unreachable {
 }
 
 impl Unreachable {
-    /// Parses "destination unreachable", for a host (1) or port (3), about a UDP datagram whose headers it contains.
+    /// Parses "destination unreachable", for a host (1) or port (3), about a UDP datagram whose
+    /// headers it contains.
     pub(super) fn of_v4(by: IpAddr, icmp: &Icmpv4Slice<'_>) -> Option<Self> {
         let (3, code @ (1 | 3)) = (icmp.type_u8(), icmp.code_u8()) else {
             return None;

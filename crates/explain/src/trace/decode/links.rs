@@ -1,4 +1,5 @@
-//! The part of a capture's summary that is about knet: pings, periods without pongs, fragments and encrypted traffic.
+//! The part of a capture's summary that is about knet: pings, periods without pongs, fragments and
+//! encrypted traffic.
 //!
 //! The module `summary` feeds it and appends its rows.
 

@@ -1,4 +1,5 @@
-//! Converts the messages of corosync's services (cpg, votequorum and so on) and of its sync engine to named values for printing.
+//! Converts the messages of corosync's services (cpg, votequorum and so on) and of its sync engine
+//! to named values for printing.
 //!
 //! The module `streams` calls it for each reassembled message.
 

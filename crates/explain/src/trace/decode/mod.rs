@@ -1,7 +1,8 @@
 //! Decodes packet captures of a ring, for `ringwright decode` and `ringwright explain`.
 //!
-//! A [`Capture`] reads the file, extracts the UDP datagrams, and unwraps and decrypts knet's packets. A [`Decoder`] turns each datagram
-//! into a [`Record`] with its Totem frame and messages, which can be printed. A [`Summary`] counts what the whole capture contains.
+//! A [`Capture`] reads the file, extracts the UDP datagrams, and unwraps and decrypts knet's
+//! packets. A [`Decoder`] turns each datagram into a [`Record`] with its Totem frame and messages,
+//! which can be printed. A [`Summary`] counts what the whole capture contains.
 
 mod capture;
 mod datagram;

@@ -1,6 +1,7 @@
 //! Decodes one captured datagram, and prints it as a line of text or JSON.
 //!
-//! `ringwright decode` passes each datagram from a `Capture` to the [`Decoder`], and prints or counts the resulting [`Record`].
+//! `ringwright decode` passes each datagram from a `Capture` to the [`Decoder`], and prints or
+//! counts the resulting [`Record`].
 
 use std::io::{self, Write};
 use std::net::SocketAddr;
@@ -101,7 +102,8 @@ impl Decoder {
         record
     }
 
-    /// Describes a packet of knet that completes no message; `None` for fragments and duplicates, which are only counted.
+    /// Describes a packet of knet that completes no message; `None` for fragments and duplicates,
+    /// which are only counted.
     pub fn signal(signal: Signal) -> Option<Record> {
         let Signal { datagram, kind } = signal;
         let (kind, fields) = match kind {

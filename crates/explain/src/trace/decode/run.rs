@@ -1,7 +1,8 @@
 //! Splits a captured UDP payload that consists of several Totem datagrams.
 //!
-//! With UDP segmentation offload or receive offload, many datagrams are captured as one. All have the same length, except that the last may
-//! be shorter. The module `knet` calls this for traffic without knet.
+//! With UDP segmentation offload or receive offload, many datagrams are captured as one. All have
+//! the same length, except that the last may be shorter. The module `knet` calls this for traffic
+//! without knet.
 
 use bytes::Bytes;
 use ringwright_totem::wire::packet::Packet;
@@ -10,7 +11,8 @@ use ringwright_totem::wire::{ENCAPSULATED, Frame, HEADER_LEN};
 /// Number of bytes that identify the start of a frame: the magic number and the version.
 const START: usize = 3;
 
-/// Returns the datagrams in a captured payload: the payload itself, unless it consists of complete frames of equal length.
+/// Returns the datagrams in a captured payload: the payload itself, unless it consists of complete
+/// frames of equal length.
 pub(super) fn datagrams(payload: Bytes) -> Vec<Bytes> {
     let Some(start) = payload.get(..START) else {
         return vec![payload];

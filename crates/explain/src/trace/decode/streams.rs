@@ -1,7 +1,7 @@
 //! Reassembles the messages in Totem's multicast frames (MCASTs), per ring and sender.
 //!
-//! A frame may hold several messages, or a fragment of one, and a capture usually has a copy of it for each receiver. The module `record`
-//! calls this for every such frame.
+//! A frame may hold several messages, or a fragment of one, and a capture usually has a copy of it
+//! for each receiver. The module `record` calls this for every such frame.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,7 +15,8 @@ use ringwright_totem::{NodeId, RingId};
 use super::fields::{Fields, Value};
 use super::{frame, message};
 
-/// The number of recent MCASTs whose decoded messages are kept, so that further copies can be shown with the same content.
+/// The number of recent MCASTs whose decoded messages are kept, so that further copies can be shown
+/// with the same content.
 const RECENT_MAX: usize = 4096;
 
 /// A message's ring and sequence number.

@@ -1,4 +1,5 @@
-//! The summary that `ringwright decode` prints at the end: counts, senders, rings, retransmissions and lost tokens.
+//! The summary that `ringwright decode` prints at the end: counts, senders, rings, retransmissions
+//! and lost tokens.
 //!
 //! The command passes it every item and every record of the capture.
 
@@ -17,11 +18,11 @@ use super::links::Links;
 use super::record::{Record, Type};
 use super::row::row;
 
-/// If a token is captured twice within this time, that is one datagram passing a switch and not a retransmission. corosync's shortest
-/// retransmission timeout is 30 ms.
+/// If a token is captured twice within this time, that is one datagram passing a switch and not a
+/// retransmission. corosync's shortest retransmission timeout is 30 ms.
 const RESEND_MIN: Duration = Duration::from_millis(5);
-/// A ring has lost its token if none was seen for this long, and for twice its longest previous pause: with corosync's default
-/// timing, an idle ring sends one every 0.7 s.
+/// A ring has lost its token if none was seen for this long, and for twice its longest previous
+/// pause: with corosync's default timing, an idle ring sends one every 0.7 s.
 const SILENCE_MIN: Duration = Duration::from_secs(1);
 
 /// Counters for a whole capture.
@@ -45,7 +46,8 @@ pub struct Summary {
     senders: BTreeMap<NodeId, Sender>,
     /// Every ring that was mentioned.
     rings: BTreeMap<RingId, Ring>,
-    /// The ring, sequence number and receiver of each MCAST so far; a repetition is a retransmission.
+    /// The ring, sequence number and receiver of each MCAST so far; a repetition is a
+    /// retransmission.
     copies: BTreeSet<(RingId, u32, IpAddr)>,
     /// The number of MCASTs that were sent again.
     retransmissions: u64,
@@ -113,7 +115,8 @@ impl Summary {
             sender.datagrams += 1;
             let carrier = record.datagram.carrier;
             if record.kind != Type::Mcast && carrier.is_none_or(|carrier| carrier.node == node) {
-                // The source address may be another node's if the frame is a retransmitted MCAST, or was relayed.
+                // The source address may be another node's if the frame is a retransmitted MCAST,
+                // or was relayed.
                 sender.addresses.insert(record.datagram.from.ip());
             }
         }
@@ -172,7 +175,8 @@ impl Summary {
         }
     }
 
-    /// A member that sends a JOIN has lost the token if the token was retransmitted without an answer, or is overdue.
+    /// A member that sends a JOIN has lost the token if the token was retransmitted without an
+    /// answer, or is overdue.
     fn join(&mut self, join: &Join, time: Duration) {
         let lost = self.rings.iter_mut().find(|(id, ring)| {
             id.seq == join.ring_seq

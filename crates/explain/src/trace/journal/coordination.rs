@@ -1,4 +1,5 @@
-//! Describes a node's inputs and outputs that concern replicas, leader election and shards, as entries of a replayed journal.
+//! Describes a node's inputs and outputs that concern replicas, leader election and shards, as
+//! entries of a replayed journal.
 //!
 //! The modules `input` and `event` delegate to it.
 
@@ -16,7 +17,8 @@ fn name(id: ReplicaId) -> String {
     }
 }
 
-/// Returns only the name of an enum's variant, because its fields may hold whole logs or the application's data.
+/// Returns only the name of an enum's variant, because its fields may hold whole logs or the
+/// application's data.
 fn variant(value: &impl std::fmt::Debug) -> String {
     let text = format!("{value:?}");
     text.chars().take_while(char::is_ascii_alphabetic).collect()

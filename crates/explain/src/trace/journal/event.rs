@@ -1,4 +1,5 @@
-//! Describes the outputs of a replayed node as entries: ring events, transmitted datagrams, and group messages.
+//! Describes the outputs of a replayed node as entries: ring events, transmitted datagrams, and
+//! group messages.
 //!
 //! The module `story` calls it for each output. The inputs are described in `input`.
 

@@ -1,4 +1,5 @@
-//! Names the type and the sender of a datagram, for the entries about datagrams that a replayed node sends or receives.
+//! Names the type and the sender of a datagram, for the entries about datagrams that a replayed
+//! node sends or receives.
 
 use ringwright_node::unstable::manager::datagram_name;
 use ringwright_totem::NodeId;

@@ -1,4 +1,5 @@
-//! The code that the fuzzer of journals runs, as a plain function, so that its findings can become tests.
+//! The code that the fuzzer of journals runs, as a plain function, so that its findings can become
+//! tests.
 
 use bytes::Bytes;
 use ringwright_runtime::journal::{Continuation, Head, PartWriter, Record, part_with_records};
@@ -7,7 +8,8 @@ use ringwright_totem::Instant;
 use super::reader::PartReader;
 use super::replay::node_of;
 
-/// Reads `data` as a part of a journal, or as the bodies of its records. Readable data must be written back unchanged.
+/// Reads `data` as a part of a journal, or as the bodies of its records. Readable data must be
+/// written back unchanged.
 ///
 /// # Panics
 /// Panics if it isn't.
@@ -22,7 +24,8 @@ pub fn journal(data: &[u8]) {
         at: 0,
         before: Continuation::default(),
     };
-    // Records with a wrong checksum are never parsed, so for half of the inputs give all records a valid one.
+    // Records with a wrong checksum are never parsed, so for half of the inputs give all records a
+    // valid one.
     let part = if first.is_multiple_of(2) {
         data.to_vec()
     } else {

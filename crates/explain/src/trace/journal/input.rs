@@ -1,4 +1,5 @@
-//! Describes the inputs of a replayed node as entries: datagrams, timeouts, hints about links, and requests of clients.
+//! Describes the inputs of a replayed node as entries: datagrams, timeouts, hints about links, and
+//! requests of clients.
 //!
 //! The module `story` calls it for each input. The outputs are described in `event`.
 

@@ -1,7 +1,8 @@
 //! Replays and describes the journals of nodes, for `ringwright replay` and `ringwright explain`.
 //!
-//! A journal records every input of a node, in files called parts. [`replay()`] feeds these inputs to a new node, which reproduces the
-//! outputs. [`story()`] describes the replay as a sequence of entries for printing, and [`timeline()`] converts it for drawing.
+//! A journal records every input of a node, in files called parts. [`replay()`] feeds these inputs
+//! to a new node, which reproduces the outputs. [`story()`] describes the replay as a sequence of
+//! entries for printing, and [`timeline()`] converts it for drawing.
 
 mod coordination;
 mod entry;

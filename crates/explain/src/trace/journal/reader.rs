@@ -1,7 +1,7 @@
 //! Parses one file of a journal, called a part, into records.
 //!
-//! The writer and the format are in `ringwright_runtime::journal`. The module `replay` uses this reader, which tells a file that was cut
-//! off by a crash from a damaged file.
+//! The writer and the format are in `ringwright_runtime::journal`. The module `replay` uses this
+//! reader, which tells a file that was cut off by a crash from a damaged file.
 
 use std::time::Duration;
 

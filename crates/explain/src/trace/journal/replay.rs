@@ -1,7 +1,9 @@
-//! Replays a journal: it feeds the recorded inputs to a new `Node`, which is deterministic, and so reproduces the outputs.
+//! Replays a journal: it feeds the recorded inputs to a new `Node`, which is deterministic, and so
+//! reproduces the outputs.
 //!
-//! At each checkpoint and snapshot the replayed node is compared with the recording, and differences are reported. The modules `story` and
-//! `timeline`, and `ringwright explain`, observe the replay through a callback.
+//! At each checkpoint and snapshot the replayed node is compared with the recording, and
+//! differences are reported. The modules `story` and `timeline`, and `ringwright explain`, observe
+//! the replay through a callback.
 
 use std::path::{Path, PathBuf};
 use std::{fmt, fs};
@@ -272,7 +274,8 @@ impl Replay<'_> {
         Ok(())
     }
 
-    /// Begins a part. If it doesn't continue the previous one exactly, the node is dropped until a start or a snapshot provides one.
+    /// Begins a part. If it doesn't continue the previous one exactly, the node is dropped until a
+    /// start or a snapshot provides one.
     fn begin(&mut self, file: &Path, head: &Head, version: &str) {
         let continues = self.life.as_ref().is_some_and(|life| {
             life.head.life == head.life
@@ -333,7 +336,8 @@ impl Replay<'_> {
         Ok(())
     }
 
-    /// Keeps the replayed node if it equals the recorded one; otherwise replaces it with the recorded one.
+    /// Keeps the replayed node if it equals the recorded one; otherwise replaces it with the
+    /// recorded one.
     fn snapshot(&mut self, source: &Source<'_>, snapshot: &[u8]) -> Result<(), Damage> {
         let Some(life) = &mut self.life else {
             return Ok(());

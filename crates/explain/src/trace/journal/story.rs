@@ -1,6 +1,7 @@
 //! Converts the steps of a replay to entries, which `ringwright replay` prints.
 //!
-//! It describes the journal's own records, such as starts and checkpoints, and leaves the node's inputs and outputs to `input` and `event`.
+//! It describes the journal's own records, such as starts and checkpoints, and leaves the node's
+//! inputs and outputs to `input` and `event`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use super::replay::{Difference, Outcome, Position, ReplayEvent, ReplayStep, repl
 
 /// Replays a journal's files, and passes an entry for each event to `each`, in order of time.
 ///
-/// Successive datagrams that were dropped for the same reason are combined into one entry, which is reported after the last of them.
+/// Successive datagrams that were dropped for the same reason are combined into one entry, which is
+/// reported after the last of them.
 pub fn story(files: &[PathBuf], mut each: impl FnMut(Entry)) -> Outcome {
     let mut row: Option<(Entry, u64)> = None;
     let outcome = replay(files, |step| {

@@ -1,4 +1,5 @@
-//! Converts the journals of one or more nodes to a timeline, so that a real incident can be drawn like a simulated one.
+//! Converts the journals of one or more nodes to a timeline, so that a real incident can be drawn
+//! like a simulated one.
 //!
 //! Each recorded node gets a lane. The lanes are aligned by the hosts' wall clocks.
 
@@ -121,7 +122,8 @@ impl TimelineBuilder {
         self.flags.push((wall, me, text));
     }
 
-    /// Starts a new run. If the previous one has no recorded end, the node was killed after its last record.
+    /// Starts a new run. If the previous one has no recorded end, the node was killed after its
+    /// last record.
     fn begin(&mut self, me: NodeId, wall: WallClock, store: Store) {
         if self.records_mut(me).is_running {
             let last = self.records_mut(me).last;

@@ -15,7 +15,8 @@ pub(crate) struct Browser {
 }
 
 impl Browser {
-    /// Starts a browser with a window of this size in px. Retries, because Chromium may fail to start on a busy machine.
+    /// Starts a browser with a window of this size in px. Retries, because Chromium may fail to
+    /// start on a busy machine.
     pub(crate) fn start(width: u32, height: u32) -> Self {
         let last =
             || Self::try_start(width, height).unwrap_or_else(|why| panic!("no browser: {why}"));
@@ -183,7 +184,8 @@ impl Browser {
         command("Emulation.setDeviceMetricsOverride", metrics);
     }
 
-    /// Returns the log since the last call: `browser` is the console, `performance` the network events.
+    /// Returns the log since the last call: `browser` is the console, `performance` the network
+    /// events.
     pub(crate) fn log(&self, kind: &str) -> Vec<Value> {
         let log = self.post("/se/log", &json!({ "type": kind }));
         log.as_array().cloned().unwrap_or_default()

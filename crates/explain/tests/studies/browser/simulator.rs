@@ -1,4 +1,5 @@
-//! The simulator as WebAssembly: what a visitor does, and whether the commands on the page give the same runs.
+//! The simulator as WebAssembly: what a visitor does, and whether the commands on the page give the
+//! same runs.
 
 use std::path::Path;
 use std::process::Command;

@@ -42,8 +42,8 @@ impl Envelope {
         self.suite
     }
 
-    /// Appends a datagram that is not yet encrypted: salt, the packet that `write` appends, padding, and room for the HMAC.
-    /// Returns the number of bytes added to the packet.
+    /// Appends a datagram that is not yet encrypted: salt, the packet that `write` appends,
+    /// padding, and room for the HMAC. Returns the number of bytes added to the packet.
     pub(super) fn append_plaintext(
         &self,
         salts: &mut Salts,
@@ -83,7 +83,8 @@ impl Envelope {
         }
     }
 
-    /// Decrypts a datagram in place and returns the packet's range. Changes nothing if the datagram has other credentials.
+    /// Decrypts a datagram in place and returns the packet's range. Changes nothing if the datagram
+    /// has other credentials.
     pub(super) fn open(&self, datagram: &mut [u8]) -> Option<Range<usize>> {
         if self.loaded.is_none() {
             return Some(0..datagram.len());
@@ -92,7 +93,8 @@ impl Envelope {
         self.decrypt(&mut datagram[..len])
     }
 
-    /// Returns the datagram's length without its HMAC if the HMAC is valid, and `None` for clear text.
+    /// Returns the datagram's length without its HMAC if the HMAC is valid, and `None` for clear
+    /// text.
     pub(super) fn authenticate(&self, datagram: &[u8]) -> Option<usize> {
         let len = datagram.len().checked_sub(self.suite.hash().tag_len())?;
         let (body, tag) = datagram.split_at(len);
@@ -114,7 +116,8 @@ impl Envelope {
         if blocks.is_empty() || !blocks.len().is_multiple_of(BLOCK_LEN) {
             return None;
         }
-        // The first block is tried on a copy, so that a datagram with another cipher stays unchanged for the next attempt.
+        // The first block is tried on a copy, so that a datagram with another cipher stays
+        // unchanged for the next attempt.
         let mut first = *blocks.first_chunk::<BLOCK_LEN>()?;
         loaded.decrypt(salt, &mut first);
         if !is_packet(&first) {

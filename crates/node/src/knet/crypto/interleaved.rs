@@ -6,7 +6,8 @@ use aes::cipher::{
 
 type Block = Array<u8, U16>;
 
-/// Packets that are encrypted together. An AES instruction takes about four times as long to finish as to start.
+/// Packets that are encrypted together. An AES instruction takes about four times as long to finish
+/// as to start.
 const LANES: usize = 4;
 
 /// Packets to encrypt, each an initialization vector followed by whole blocks.

@@ -1,5 +1,5 @@
-//! The secret key that all nodes of a cluster share: the contents of corosync's `authkey`, or a key that is derived from an embedder's
-//! secret.
+//! The secret key that all nodes of a cluster share: the contents of corosync's `authkey`, or a key
+//! that is derived from an embedder's secret.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -35,7 +35,8 @@ pub struct KeyTooShort {
 }
 
 impl Key {
-    /// Takes the file's contents up to [`KEY_LEN_MAX`] bytes, as corosync does, including a line feed at the end.
+    /// Takes the file's contents up to [`KEY_LEN_MAX`] bytes, as corosync does, including a line
+    /// feed at the end.
     ///
     /// # Errors
     ///
@@ -50,13 +51,15 @@ impl Key {
         Ok(Self { cipher, mac })
     }
 
-    /// Derives independent keys for [`Suite::SECAUTH`](super::Suite::SECAUTH) from a secret of any length, by HKDF-SHA-256 (RFC 5869).
-    /// Another `context` gives unrelated keys. This doesn't make a password harder to guess.
+    /// Derives independent keys for [`Suite::SECAUTH`](super::Suite::SECAUTH) from a secret of any
+    /// length, by HKDF-SHA-256 (RFC 5869). Another `context` gives unrelated keys. This doesn't
+    /// make a password harder to guess.
     #[must_use]
     #[expect(clippy::missing_panics_doc, reason = "the length is constant")]
     pub fn derive(secret: &[u8], context: &[u8]) -> Self {
         let hkdf = Hkdf::<Sha256>::new(Some(b"ringwright links"), secret);
-        // Each label names its algorithm, so that a later suite gets keys of its own from the same secret.
+        // Each label names its algorithm, so that a later suite gets keys of its own from the same
+        // secret.
         let [cipher, mac] = ["aes256-cbc\0", "hmac-sha256\0"].map(|label| {
             let mut key = Zeroizing::new(alloc::vec![0; DERIVED_LEN]);
             hkdf.expand_multi_info(&[label.as_bytes(), context], &mut key)

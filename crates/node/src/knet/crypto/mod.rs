@@ -33,11 +33,13 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    /// Returns a 32-bit fingerprint by which nodes can compare their credentials without revealing them.
+    /// Returns a 32-bit fingerprint by which nodes can compare their credentials without revealing
+    /// them.
     #[must_use]
     pub fn fingerprint(&self) -> u32 {
         let mut digest = Sha256::new();
-        // Different releases compare and store this number, so it must not depend on the names of our types.
+        // Different releases compare and store this number, so it must not depend on the names of
+        // our types.
         digest.update(self.suite.cipher.name());
         digest.update(self.suite.hash.name());
         digest.update(&self.key.mac);
@@ -57,7 +59,8 @@ mod tests {
         }
     }
 
-    /// The expected keys are from `openssl kdf` 3.0. A release that derives other keys can't join this release's clusters.
+    /// The expected keys are from `openssl kdf` 3.0. A release that derives other keys can't join
+    /// this release's clusters.
     #[test]
     fn derived_keys_and_their_fingerprint_never_change() {
         let credentials = derived(Suite::SECAUTH);

@@ -1,4 +1,5 @@
-//! Decrypts datagrams whose cipher and hash aren't known, by trying all combinations. `ringwright trace` uses it to read packet captures.
+//! Decrypts datagrams whose cipher and hash aren't known, by trying all combinations.
+//! `ringwright trace` uses it to read packet captures.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -56,12 +57,14 @@ impl Opener {
         Some(range)
     }
 
-    /// As [`Opener::open`], but tries only the cipher and hash of the last datagram, which is faster.
+    /// As [`Opener::open`], but tries only the cipher and hash of the last datagram, which is
+    /// faster.
     pub fn open_with_last_suite(&self, datagram: &mut [u8]) -> Option<Range<usize>> {
         self.envelopes[0][0].open(datagram)
     }
 
-    /// Returns the cipher and hash of the last datagram that was decrypted; at first, those of `secauth`.
+    /// Returns the cipher and hash of the last datagram that was decrypted; at first, those of
+    /// `secauth`.
     pub fn suite(&self) -> Suite {
         self.envelopes[0][0].suite()
     }

@@ -1,5 +1,5 @@
-//! The traits through which knet uses AES and HMAC. An embedder can implement them to replace the default provider, for example with a
-//! certified library.
+//! The traits through which knet uses AES and HMAC. An embedder can implement them to replace the
+//! default provider, for example with a certified library.
 
 use alloc::boxed::Box;
 use core::fmt;
@@ -11,7 +11,8 @@ pub const BLOCK_LEN: usize = 16;
 
 /// An implementation of AES and HMAC. This crate provides [`RustCrypto`](super::RustCrypto).
 pub trait Provider: fmt::Debug + Send {
-    /// Prepares `suite` with its keys. The cipher takes as many bytes from the beginning of `cipher_key` as it needs.
+    /// Prepares `suite` with its keys. The cipher takes as many bytes from the beginning of
+    /// `cipher_key` as it needs.
     ///
     /// Copies of the key must be wiped when dropped.
     fn load(&self, suite: Suite, cipher_key: &[u8], mac_key: &[u8]) -> Box<dyn Loaded>;
@@ -24,8 +25,8 @@ pub trait Loaded: Send {
 
     /// Encrypts several packets, each given as its initialization vector followed by whole blocks.
     ///
-    /// In CBC mode each block waits for the one before it, so a processor is only kept busy by several packets at a time. By default,
-    /// they are encrypted one by one.
+    /// In CBC mode each block waits for the one before it, so a processor is only kept busy by
+    /// several packets at a time. By default, they are encrypted one by one.
     fn encrypt_each(&self, packets: &mut dyn Iterator<Item = &mut [u8]>) {
         for packet in packets {
             let (iv, blocks) = packet.split_first_chunk_mut().expect("an IV comes first");

@@ -1,4 +1,5 @@
-//! The default provider: the `RustCrypto` crates, which use the processor's AES and SHA instructions where available.
+//! The default provider: the `RustCrypto` crates, which use the processor's AES and SHA
+//! instructions where available.
 
 use alloc::boxed::Box;
 

@@ -1,4 +1,5 @@
-//! Generates the salts with which encrypted datagrams begin. A salt is the cipher's initialization vector.
+//! Generates the salts with which encrypted datagrams begin. A salt is the cipher's initialization
+//! vector.
 
 use alloc::boxed::Box;
 

@@ -1,5 +1,5 @@
-//! The credentials with which a node encrypts and decrypts. While a running cluster changes its key, a node accepts a second set of
-//! credentials as well.
+//! The credentials with which a node encrypts and decrypts. While a running cluster changes its
+//! key, a node accepts a second set of credentials as well.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -36,8 +36,8 @@ impl fmt::Debug for Slots {
 }
 
 impl Slots {
-    /// Starts with `credentials`, or with clear text. Salts derive from `seed`: 32 bytes that must be random and new at each
-    /// start, or an observer learns which packets begin alike.
+    /// Starts with `credentials`, or with clear text. Salts derive from `seed`: 32 bytes that must
+    /// be random and new at each start, or an observer learns which packets begin alike.
     #[must_use]
     pub fn new(credentials: Option<&Credentials>, seed: &[u8; 32]) -> Self {
         Self::with_provider(Box::new(RustCrypto), credentials, seed)
@@ -59,13 +59,15 @@ impl Slots {
         }
     }
 
-    /// Also accepts datagrams with `credentials`, or clear ones if `None`. Replaces what an earlier call added.
+    /// Also accepts datagrams with `credentials`, or clear ones if `None`. Replaces what an earlier
+    /// call added.
     pub fn prepare(&mut self, credentials: Option<&Credentials>) {
         self.other = Some(Envelope::new(&*self.provider, credentials));
         self.is_prepared = true;
     }
 
-    /// Sends with the prepared credentials from now on, and still accepts the old ones. Returns false if none are prepared.
+    /// Sends with the prepared credentials from now on, and still accepts the old ones. Returns
+    /// false if none are prepared.
     pub fn switch(&mut self) -> bool {
         let Some(other) = &mut self.other else {
             return false;
@@ -93,8 +95,8 @@ impl Slots {
         u16::from_be_bytes([high, low])
     }
 
-    /// Returns true if a recent datagram of this node may begin with these bytes. Without a cipher there is no salt to check, so the result
-    /// is always true.
+    /// Returns true if a recent datagram of this node may begin with these bytes. Without a cipher
+    /// there is no salt to check, so the result is always true.
     pub(crate) fn may_have_sent(&self, start: &[u8]) -> bool {
         let is_recent = |salt: &_| self.salts.is_recent(*salt);
         self.suite().cipher() == Cipher::None || start.first_chunk().is_some_and(is_recent)
@@ -105,8 +107,9 @@ impl Slots {
         self.encrypt_each(buffer, [write], &mut Stats::default());
     }
 
-    /// Like [`Slots::encrypt`] for all fragments of a message, which is faster than encrypting them one by one. The fragments have the same
-    /// length, except that the last may be shorter. Returns the length of the first datagram.
+    /// Like [`Slots::encrypt`] for all fragments of a message, which is faster than encrypting them
+    /// one by one. The fragments have the same length, except that the last may be shorter. Returns
+    /// the length of the first datagram.
     pub(crate) fn encrypt_each(
         &mut self,
         buffer: &mut Vec<u8>,
@@ -128,10 +131,11 @@ impl Slots {
         len
     }
 
-    /// Decrypts a datagram in place and returns its packet's range; `None` if it has other credentials or was tampered with.
+    /// Decrypts a datagram in place and returns its packet's range; `None` if it has other
+    /// credentials or was tampered with.
     ///
-    /// A datagram with the prepared credentials shows that a peer already sends with them. This node then switches too, since peers
-    /// may soon refuse the old ones.
+    /// A datagram with the prepared credentials shows that a peer already sends with them. This
+    /// node then switches too, since peers may soon refuse the old ones.
     pub fn open(&mut self, datagram: &mut [u8]) -> Option<Range<usize>> {
         if self.is_prepared
             && let Some(other) = &self.other

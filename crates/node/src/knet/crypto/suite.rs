@@ -147,7 +147,8 @@ impl Suite {
     /// Combines both. A cipher needs a hash; a hash alone authenticates readable packets.
     ///
     /// # Errors
-    /// For a cipher without a hash. Without the feature `all-algorithms`, also for any algorithm but AES-256 and SHA-256.
+    /// For a cipher without a hash. Without the feature `all-algorithms`, also for any algorithm
+    /// but AES-256 and SHA-256.
     pub const fn new(cipher: Cipher, hash: Hash) -> Result<Self, Unsupported> {
         if matches!(hash, Hash::None) && !matches!(cipher, Cipher::None) {
             return Err(Unsupported("a cipher needs a hash"));

@@ -1,4 +1,5 @@
-//! Each ringwright member tells its neighbours which nodes it reaches, and over how many hops. libknet ignores such packets.
+//! Each ringwright member tells its neighbours which nodes it reaches, and over how many hops.
+//! libknet ignores such packets.
 
 use alloc::vec::Vec;
 
@@ -13,7 +14,8 @@ use crate::knet::interval_scaling::IntervalScaling;
 use crate::knet::outbox::wire_id;
 use crate::knet::packet::{Body, Route, Routes};
 
-/// A change in a node's reachability is reported once it has lasted for this many background intervals.
+/// A change in a node's reachability is reported once it has lasted for this many background
+/// intervals.
 const SETTLING_INTERVALS: u32 = 4;
 
 /// Maximum number of routes in a packet, which then fits every path.
@@ -27,14 +29,16 @@ impl Knet {
             now + scaling.routes_delay(self.hosts.partition_point(|host| host.id < self.config.me))
         } else {
             let peers = u32::try_from(self.hosts.len()).unwrap_or(u32::MAX);
-            // Without a pause, each link that comes up in a starting cluster would cost a packet to every node.
+            // Without a pause, each link that comes up in a starting cluster would cost a packet to
+            // every node.
             now.max(self.last_routes + PING_INTERVAL * peers)
         };
         self.next_routes = self.next_routes.min(soon);
         self.wake = self.wake.min(soon);
     }
 
-    /// In a large cluster, sends this node's routes to a new neighbour ahead of the other nodes. A starting node waits for that packet.
+    /// In a large cluster, sends this node's routes to a new neighbour ahead of the other nodes. A
+    /// starting node waits for that packet.
     pub(super) fn advertise_to_new_neighbour(&mut self, now: Instant, index: usize) {
         if self.config.scaling().is_some() && self.config.relays {
             self.advertise_to(now, index);
@@ -45,7 +49,8 @@ impl Knet {
         self.next_routes.min(self.next_review)
     }
 
-    /// Reports changed relay routes, and advertises this node's routes to its neighbours, when that is due.
+    /// Reports changed relay routes, and advertises this node's routes to its neighbours, when that
+    /// is due.
     pub(super) fn advertise_routes(&mut self, now: Instant) {
         if now < self.routes_deadline() || self.hosts.len() < 2 || !self.config.relays {
             return;
@@ -65,8 +70,8 @@ impl Knet {
         let withdrawal = scaling.map(|scaling| scaling.routes_delay(self.hosts.len()));
         for index in 0..self.hosts.len() {
             let (reach, since) = self.hosts[index].reach;
-            // A relay route is only reported once it has lasted. At first, a dead node seems reachable through members that haven't noticed
-            // its death yet.
+            // A relay route is only reported once it has lasted. At first, a dead node seems
+            // reachable through members that haven't noticed its death yet.
             let is_settled = now - since
                 >= BACKGROUND_INTERVAL * SETTLING_INTERVALS + withdrawal.unwrap_or_default();
             if is_settled && reach != self.hosts[index].reported {
@@ -110,11 +115,11 @@ impl Knet {
         }
     }
 
-    /// Returns this node's route to `host` as it is advertised to `neighbour`. A route that leads through the neighbour itself is left out
-    /// (split horizon).
+    /// Returns this node's route to `host` as it is advertised to `neighbour`. A route that leads
+    /// through the neighbour itself is left out (split horizon).
     ///
-    /// A large cluster only has routes with one relay. Otherwise the routes to a lost node would grow hop by hop, each time with a packet
-    /// on every link.
+    /// A large cluster only has routes with one relay. Otherwise the routes to a lost node would
+    /// grow hop by hop, each time with a packet on every link.
     fn route_to(&self, now: Instant, host: &PeerHost, neighbour: NodeId) -> Route {
         let node = wire_id(host.id);
         // The node may still drop what arrives on a link that has just returned. A route over such

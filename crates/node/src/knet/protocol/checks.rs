@@ -1,8 +1,9 @@
-//! Pings a node through another member. This happens when the node's host doesn't answer the ring's ICMP pings, when its port is reported
-//! closed, and to learn the message numbers of a node without a link.
+//! Pings a node through another member. This happens when the node's host doesn't answer the ring's
+//! ICMP pings, when its port is reported closed, and to learn the message numbers of a node without
+//! a link.
 //!
-//! An idle link takes a while to notice that it is broken. Without these pings, the ring would meanwhile take the broken path for a dead
-//! host.
+//! An idle link takes a while to notice that it is broken. Without these pings, the ring would
+//! meanwhile take the broken path for a dead host.
 
 use ringwright_totem::tuning::{
     CHECK_INTERVAL, QUEUE_FACTOR, RELAY_AFTER_SILENCE, SCHEDULING_DELAY,
@@ -15,15 +16,16 @@ use crate::knet::policy::LinkSet;
 use crate::knet::{DropReason, Output, Rejected};
 
 impl Knet {
-    /// Handles the ring's ping of a node's host, and tells the ring if the node is alive although its host may not answer.
+    /// Handles the ring's ping of a node's host, and tells the ring if the node is alive although
+    /// its host may not answer.
     pub(super) fn check(&mut self, now: Instant, node: NodeId) -> Result<(), Rejected> {
         let index = self.find(node).ok_or(Rejected::Node(node))?;
         let scaling = self
             .config
             .scaling()
             .map(|scaling| scaling.routes_delay(self.hosts.len()));
-        // After this much silence, the ring would have excluded a dead host, even behind a queue. So only the path is broken. A large ring
-        // takes longer.
+        // After this much silence, the ring would have excluded a dead host, even behind a queue.
+        // So only the path is broken. A large ring takes longer.
         let broken = RELAY_AFTER_SILENCE * QUEUE_FACTOR + scaling.unwrap_or_default();
         let relay = self.hosts[index]
             .relay_route
@@ -33,12 +35,14 @@ impl Knet {
         let before = host.checked.replace(now);
         // The ring only pings a host again so soon if the host hasn't answered.
         let is_repeated = before.is_some_and(|before| now - before <= CHECK_INTERVAL);
-        // The host's answer may be queued behind a long message, of which the ring sees nothing until it is complete.
+        // The host's answer may be queued behind a long message, of which the ring sees nothing
+        // until it is complete.
         let is_sending = core::mem::take(&mut host.is_sending) && is_repeated;
         let has_route =
             host.relay_route.is_some() && host.all_up_links(|link| link.is_silent_for(now, broken));
-        // A route outlives a dead host by many seconds. So a route alone only counts as an answer if a real answer can't arrive in time:
-        // the ring is already repeating its ping, or the relay is silent, or the node runs libknet.
+        // A route outlives a dead host by many seconds. So a route alone only counts as an answer
+        // if a real answer can't arrive in time: the ring is already repeating its ping, or the
+        // relay is silent, or the node runs libknet.
         let can_answer = !is_repeated && relay_answers && host.numbers.is_checked();
         if is_sending || has_route && !can_answer {
             self.outbox.outputs.push_back(Output::Relayed(node));
@@ -49,7 +53,8 @@ impl Knet {
         Ok(())
     }
 
-    /// Reports a message that arrives slowly. Its last fragment doesn't count, since that also passes a path that drops long datagrams.
+    /// Reports a message that arrives slowly. Its last fragment doesn't count, since that also
+    /// passes a path that drops long datagrams.
     pub(super) fn time_fragment(&mut self, now: Instant, index: usize, data: &Data<'_>) {
         if !(1..data.fragments).contains(&data.fragment) {
             return;
@@ -66,7 +71,8 @@ impl Knet {
         host.arriving = Some((data.seq, now));
     }
 
-    /// Pings the host at `index` through its relay, unless it has none, or the answer to the last such ping may still be on its way.
+    /// Pings the host at `index` through its relay, unless it has none, or the answer to the last
+    /// such ping may still be on its way.
     pub(super) fn ask_through_relay(&mut self, now: Instant, index: usize) {
         let relay = self.hosts[index].relay_route;
         let Some(relay) = relay.and_then(|(relay, _)| self.find(relay)) else {
@@ -89,7 +95,8 @@ impl Knet {
         self.wake = self.wake.min(host.next_ping(LinkSet::ALL, now));
     }
 
-    /// Sends a ping or an answer through the member `through`, and tests the links to the node at once.
+    /// Sends a ping or an answer through the member `through`, and tests the links to the node at
+    /// once.
     fn relay_ping(
         &mut self,
         now: Instant,

@@ -1,7 +1,7 @@
 //! A starting node keeps its links down until all peers that answer would accept its messages.
 //!
-//! libknet needs seconds to bring up its end of a link. If other members let this node in meanwhile, the commit token would be lost on
-//! that link, and the whole ring would stall.
+//! libknet needs seconds to bring up its end of a link. If other members let this node in
+//! meanwhile, the commit token would be lost on that link, and the whole ring would stall.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -12,10 +12,11 @@ use super::Knet;
 use crate::knet::host::PeerHost;
 use crate::knet::link::Link;
 
-/// After a quick restart, libknet may still send for a moment before it takes the link down because the port was closed.
+/// After a quick restart, libknet may still send for a moment before it takes the link down because
+/// the port was closed.
 const REFUSAL_DELAY: Duration = Duration::from_millis(500);
-/// libknet answers no pings for up to 200 ms after a restart of ours. So silent peers are pinged again after the first of these times, and
-/// are no longer awaited after the second.
+/// libknet answers no pings for up to 200 ms after a restart of ours. So silent peers are pinged
+/// again after the first of these times, and are no longer awaited after the second.
 const MUTE_TIMES: (Duration, Duration) = (Duration::from_millis(250), Duration::from_millis(300));
 
 /// The wait of a starting node.
@@ -23,7 +24,8 @@ const MUTE_TIMES: (Duration, Duration) = (Duration::from_millis(250), Duration::
 pub(super) struct Joining {
     /// When this node started.
     started: Instant,
-    /// True if a token has arrived: the ring hasn't noticed the restart, and stalls until this node joins.
+    /// True if a token has arrived: the ring hasn't noticed the restart, and stalls until this node
+    /// joins.
     has_token: bool,
     /// True once silent peers have been pinged again.
     has_repeated: bool,

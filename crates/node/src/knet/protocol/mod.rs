@@ -1,7 +1,8 @@
 //! [`Knet`], the state machine for all links of one node.
 //!
-//! This file has the state and dispatches the inputs. Each submodule adds the methods for one subject, such as sending, receiving, timers
-//! or relaying. They refer to a peer by its `index` in the table of peers.
+//! This file has the state and dispatches the inputs. Each submodule adds the methods for one
+//! subject, such as sending, receiving, timers or relaying. They refer to a peer by its `index` in
+//! the table of peers.
 
 mod advertising;
 mod checks;
@@ -66,14 +67,16 @@ pub struct Knet {
     routes_changed: Instant,
     /// When this node next advertises its routes.
     next_routes: Instant,
-    /// When relay routes are next reported, and nodes without a link are pinged through their relays.
+    /// When relay routes are next reported, and nodes without a link are pinged through their
+    /// relays.
     next_review: Instant,
-    /// The recent messages that were relayed to libknet nodes, oldest first: the origin's id, the origin's number, and the number that this
-    /// node gave the message.
+    /// The recent messages that were relayed to libknet nodes, oldest first: the origin's id, the
+    /// origin's number, and the number that this node gave the message.
     renumbered: VecDeque<(u16, u32, u32)>,
     /// Present as long as this node waits for its peers to bring up their links.
     joining: Option<Joining>,
-    /// The cluster id that this node is about to adopt, while the node has no cluster id of its own.
+    /// The cluster id that this node is about to adopt, while the node has no cluster id of its
+    /// own.
     adoption: Adoption,
 }
 
@@ -123,8 +126,9 @@ impl Knet {
     ///
     /// # Errors
     ///
-    /// Returns [`Rejected`] for a mistake of the caller, such as a message that is too long or an unknown node. Nothing has changed then. A
-    /// bad datagram is no error: it is counted and reported as an event.
+    /// Returns [`Rejected`] for a mistake of the caller, such as a message that is too long or an
+    /// unknown node. Nothing has changed then. A bad datagram is no error: it is counted and
+    /// reported as an event.
     pub fn handle_input(&mut self, now: Instant, input: Input<'_>) -> Result<(), Rejected> {
         match input {
             Input::Datagram { link, from, bytes } => {
@@ -161,8 +165,9 @@ impl Knet {
         Ok(())
     }
 
-    /// Answers an [`Event::RetiredCaller`](crate::knet::Event::RetiredCaller): tells the sender, at address `to`, that its disk is retired.
-    /// That stays true, so a replay of the answer does no harm.
+    /// Answers an [`Event::RetiredCaller`](crate::knet::Event::RetiredCaller): tells the sender, at
+    /// address `to`, that its disk is retired. That stays true, so a replay of the answer does no
+    /// harm.
     pub fn dismiss(&mut self, node: NodeId, disk: u64, to: SocketAddr) {
         let (link, kind) = (0, PacketType::Pong);
         let pong = Body::Pong(Ping {

@@ -1,5 +1,5 @@
-//! Handles a received datagram: authenticates and decrypts it, checks its sender, its address and its number, and then passes it to the
-//! handler for its type.
+//! Handles a received datagram: authenticates and decrypts it, checks its sender, its address and
+//! its number, and then passes it to the handler for its type.
 
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
@@ -19,7 +19,8 @@ use crate::knet::replay_protection::split_number;
 use crate::knet::{Cause, DropReason, Event, Output};
 
 impl Knet {
-    /// Handles a datagram that has arrived on a link's socket. An error gives the reason for dropping it.
+    /// Handles a datagram that has arrived on a link's socket. An error gives the reason for
+    /// dropping it.
     pub(super) fn receive(
         &mut self,
         now: Instant,
@@ -35,7 +36,8 @@ impl Knet {
             .open(bytes)
             .ok_or(DropReason::Credentials)?;
         self.outbox.stats.decrypted += u64::from(range.len() < len);
-        // A peer's datagram may have made this node switch to the new key, which changes the space in a packet.
+        // A peer's datagram may have made this node switch to the new key, which changes the space
+        // in a packet.
         if self.suite() != suite {
             self.update_payload_size();
         }
@@ -46,7 +48,8 @@ impl Knet {
         if matches!(packet.body, Body::Ping(_) | Body::Pong(_)) && self.config.identity.is_some() {
             let sender_identity =
                 WireIdentity::decode(&bytes[range]).ok_or(DropReason::OtherCluster)?;
-            // The answers of a refused cluster count too, so that it can outnumber the adopted cluster.
+            // The answers of a refused cluster count too, so that it can outnumber the adopted
+            // cluster.
             if let (Body::Pong(pong), Some(index), Some(cluster)) =
                 (packet.body, index, sender_identity.cluster)
                 && self
@@ -114,8 +117,9 @@ impl Knet {
             return Err(DropReason::Misdirected);
         }
         if sender_identity.retired == Some(identity.disk) {
-            // When all disks of a cluster are copied, the copies retire the originals among themselves. So a disk that this node has never
-            // known as a voter may belong to such a clone, and must not disable a healthy node. A disk that really is retired has no
+            // When all disks of a cluster are copied, the copies retire the originals among
+            // themselves. So a disk that this node has never known as a voter may belong to such a
+            // clone, and must not disable a healthy node. A disk that really is retired has no
             // majority anyway.
             if identity.voters.get(&node).and_then(|(disk, _)| *disk) != Some(sender_identity.disk)
             {
@@ -126,7 +130,8 @@ impl Knet {
         Ok(())
     }
 
-    /// Handles a packet of `len` bytes from the host at `index`, which arrived on this link from this address.
+    /// Handles a packet of `len` bytes from the host at `index`, which arrived on this link from
+    /// this address.
     fn on_packet(
         &mut self,
         now: Instant,
@@ -232,7 +237,8 @@ impl Knet {
         Err(reason)
     }
 
-    /// Pings the peer at `index` soon, because an unexpected packet from it is either a replay or the sign of a restart.
+    /// Pings the peer at `index` soon, because an unexpected packet from it is either a replay or
+    /// the sign of a restart.
     pub(super) fn probe_for_restart(&mut self, now: Instant, index: usize) {
         let host = &mut self.hosts[index];
         host.links.iter_mut().for_each(Link::ping_early);
@@ -242,8 +248,8 @@ impl Knet {
         }
     }
 
-    /// Handles the answer of the peer at `index` to the ping that was sent at `sent`. `number` is the peer's latest message number. Returns
-    /// true if the peer has restarted.
+    /// Handles the answer of the peer at `index` to the ping that was sent at `sent`. `number` is
+    /// the peer's latest message number. Returns true if the peer has restarted.
     pub(super) fn on_answer(
         &mut self,
         now: Instant,
@@ -260,8 +266,8 @@ impl Knet {
             self.end_checks(now, index, Instant::from_nanos(u64::MAX));
             self.advertise_soon(now);
             self.advertise_to_new_neighbour(now, index);
-            // The new process has sent no message yet. It may wait seconds for libknet peers before it sends its first JOIN, so the ring is
-            // told now.
+            // The new process has sent no message yet. It may wait seconds for libknet peers before
+            // it sends its first JOIN, so the ring is told now.
             if matches!(split_number(number), (1.., 0)) {
                 let node = self.hosts[index].id;
                 self.outbox.outputs.push_back(Output::Restarted(node));
@@ -292,8 +298,8 @@ impl Knet {
         Ok(())
     }
 
-    /// Checks that messages from the peer at `index` may be accepted. If the peer isn't reachable yet, but has answered a ping on this
-    /// link, the link comes up at once.
+    /// Checks that messages from the peer at `index` may be accepted. If the peer isn't reachable
+    /// yet, but has answered a ping on this link, the link comes up at once.
     fn admit(&mut self, now: Instant, index: usize, number: u8) -> Result<(), DropReason> {
         if self.hosts[index].is_reachable() {
             return Ok(());

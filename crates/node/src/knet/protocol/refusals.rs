@@ -1,7 +1,8 @@
 //! Checks ICMP reports of a closed port, which anybody can forge.
 //!
-//! A report only counts if it quotes a datagram of this node, which an attacker who isn't on the path can't do. Even then it only starts a
-//! check: the node is pinged on all paths, and any answer overrules the report.
+//! A report only counts if it quotes a datagram of this node, which an attacker who isn't on the
+//! path can't do. Even then it only starts a check: the node is pinged on all paths, and any answer
+//! overrules the report.
 
 use core::net::SocketAddr;
 
@@ -45,7 +46,8 @@ impl Knet {
         }
     }
 
-    /// Ends the checks of the peer at `index` that are due by `until`. No answer has overruled their reports, so the links go down.
+    /// Ends the checks of the peer at `index` that are due by `until`. No answer has overruled
+    /// their reports, so the links go down.
     pub(super) fn end_checks(&mut self, now: Instant, index: usize, until: Instant) {
         for place in 0..self.hosts[index].links.len() {
             let link = &mut self.hosts[index].links[place];

@@ -1,7 +1,9 @@
-//! Relay routes: members forward messages between nodes that can't reach each other. corosync has no such feature.
+//! Relay routes: members forward messages between nodes that can't reach each other. corosync has
+//! no such feature.
 //!
-//! A node that hears nothing from a peer also sends its messages to the neighbour that has advertised the shortest route. Duplicates are
-//! dropped on arrival, so relaying too early only costs traffic.
+//! A node that hears nothing from a peer also sends its messages to the neighbour that has
+//! advertised the shortest route. Duplicates are dropped on arrival, so relaying too early only
+//! costs traffic.
 
 use alloc::vec::Vec;
 
@@ -16,7 +18,8 @@ use crate::knet::{DropReason, Event, PacketType};
 
 /// Maximum number of members that forward a packet.
 const HOPS_MAX: u8 = 8;
-/// The number of messages relayed to libknet nodes that are remembered, so that all fragments of a message get the same new number.
+/// The number of messages relayed to libknet nodes that are remembered, so that all fragments of a
+/// message get the same new number.
 const RENUMBERED_MAX: usize = 64;
 
 /// Reports how a node is reached, if that has changed since the last event.
@@ -34,7 +37,8 @@ pub(super) fn report_reachability(outbox: &mut Outbox, host: &mut PeerHost) {
     });
 }
 
-/// Returns the route to `node` that the neighbour `relay` has advertised, if the neighbour has a working link and the route isn't too long.
+/// Returns the route to `node` that the neighbour `relay` has advertised, if the neighbour has a
+/// working link and the route isn't too long.
 fn usable_route(relay: &PeerHost, node: NodeId) -> Option<Route> {
     let route = relay.is_direct().then(|| relay.routes.get(&node))??;
     (relay.id != node && (1..HOPS_MAX).contains(&route.hops)).then_some(*route)
@@ -53,7 +57,8 @@ impl Knet {
         self.reroute_hosts(now, concerned.collect::<Vec<_>>());
     }
 
-    /// Returns true if the peer at index `relay` is the present relay to the peer at index `to`, or would be a better relay.
+    /// Returns true if the peer at index `relay` is the present relay to the peer at index `to`, or
+    /// would be a better relay.
     fn may_reroute(&self, relay: usize, to: usize) -> bool {
         let (relay, to) = (&self.hosts[relay], &self.hosts[to]);
         let candidate = || usable_route(relay, to.id).map(|route| (route.hops, relay.id));
@@ -87,8 +92,8 @@ impl Knet {
             host.reach = (reach, now);
             match reach {
                 Reach::None => host.reset_message_state(),
-                // A libknet node may restart without a ping that says so. Resetting the duplicate filter is safe, since duplicates do no
-                // harm.
+                // A libknet node may restart without a ping that says so. Resetting the duplicate
+                // filter is safe, since duplicates do no harm.
                 Reach::Relayed(_) if !host.numbers.is_checked() => host.inbox.reset(),
                 Reach::Relayed(_) | Reach::Direct => {}
             }
@@ -105,11 +110,13 @@ impl Knet {
     pub(super) fn uses_relay(&self, now: Instant, index: usize) -> bool {
         let host = &self.hosts[index];
         let relay = host.needed_relay(now).and_then(|relay| self.find(relay));
-        // If the best relay is silent too, the fault is probably on this node, or everything is slow. Copies would then only add load.
+        // If the best relay is silent too, the fault is probably on this node, or everything is
+        // slow. Copies would then only add load.
         relay.is_some_and(|relay| !host.is_direct() || !self.hosts[relay].is_silent(now))
     }
 
-    /// Chooses another relay for nodes whose relay has stopped answering, long before its links go down.
+    /// Chooses another relay for nodes whose relay has stopped answering, long before its links go
+    /// down.
     pub(super) fn replace_silent_relays(&mut self, now: Instant) {
         let is_silent = |relay| {
             self.find(relay)
@@ -126,14 +133,16 @@ impl Knet {
         }
     }
 
-    /// Returns the neighbour with the shortest route to a node. Among equal routes, a neighbour that answers is preferred.
+    /// Returns the neighbour with the shortest route to a node. Among equal routes, a neighbour
+    /// that answers is preferred.
     fn best_relay_to(&self, now: Instant, node: NodeId) -> Option<(NodeId, Route)> {
         let mut best = None;
         for host in self.hosts.iter() {
             let Some(route) = usable_route(host, node) else {
                 continue;
             };
-            // If a longer route could win, two members would choose each other and withdraw their routes in turn, without end.
+            // If a longer route could win, two members would choose each other and withdraw their
+            // routes in turn, without end.
             let cost = (route.hops, host.is_suspect(now));
             if cost == (1, false) {
                 return Some((host.id, route));
@@ -231,7 +240,8 @@ impl Knet {
         if to == self.config.me {
             self.check_number(now, origin, data.number())?;
             if self.config.scaling().is_some() {
-                // The origin can't reach us directly. In a large cluster, its other messages would keep our links to it from being checked.
+                // The origin can't reach us directly. In a large cluster, its other messages would
+                // keep our links to it from being checked.
                 self.check_links(now, origin);
             }
             return self.on_data(origin, &data);
@@ -251,14 +261,16 @@ impl Knet {
                 |_| (),
             );
         } else {
-            // libknet accepts data only from their sender's own address, so the message gets this node's id and number.
+            // libknet accepts data only from their sender's own address, so the message gets this
+            // node's id and number.
             let (epoch, seq) = split_number(self.renumber(now, relaying.origin, data.number()));
             self.forward(now, next, Body::Data(Data { seq, epoch, ..data }), |_| ());
         }
         Ok(())
     }
 
-    /// Returns the neighbour that gets a packet which `from` has sent here for `to`, and whether it is a ringwright node.
+    /// Returns the neighbour that gets a packet which `from` has sent here for `to`, and whether it
+    /// is a ringwright node.
     pub(super) fn next_hop(
         &mut self,
         now: Instant,

@@ -1,5 +1,5 @@
-//! Sends a message of the ring: splits it into fragments, encrypts them, and transmits them on the chosen links to each destination, and
-//! through a relay if the links are silent.
+//! Sends a message of the ring: splits it into fragments, encrypts them, and transmits them on the
+//! chosen links to each destination, and through a relay if the links are silent.
 
 use bytes::Bytes;
 use ringwright_totem::wire::Kind;
@@ -13,8 +13,8 @@ use crate::knet::policy::LinkSet;
 use crate::knet::replay_protection::{next, split_number};
 use crate::knet::{PacketType, Rejected};
 
-/// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none of these messages up to date with the
-/// sequence number.
+/// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none
+/// of these messages up to date with the sequence number.
 const EXTRA_PING: u16 = 8191;
 /// The offset of the type in a Totem frame.
 const FRAME_TYPE: usize = 3;
@@ -44,8 +44,8 @@ impl Knet {
         self.assign_number(now);
         let (number, copy) = self.number_for(to, message);
         self.encrypt_message(number, to, message);
-        // A full queue drops the end of a burst. So each message starts with another destination, and each retransmission with another
-        // fragment.
+        // A full queue drops the end of a burst. So each message starts with another destination,
+        // and each retransmission with another fragment.
         let fragments = self.datagrams.len();
         let place = match (fragments, copy) {
             (1, _) if message.len() < self.payload / 2 => 0,
@@ -81,8 +81,8 @@ impl Knet {
         Ok(())
     }
 
-    /// Returns the knet number for a message, and the number of its earlier copies. Among ringwright's nodes, a retransmission keeps the
-    /// number of its earlier copies.
+    /// Returns the knet number for a message, and the number of its earlier copies. Among
+    /// ringwright's nodes, a retransmission keeps the number of its earlier copies.
     fn number_for(&mut self, to: Target, message: &[u8]) -> (u32, u16) {
         let is_ours = |host: &PeerHost| host.numbers.is_checked() || !host.is_reachable();
         if to == Target::All && message.len() > self.payload && self.hosts.iter().all(is_ours) {
@@ -113,7 +113,8 @@ impl Knet {
     }
 }
 
-/// Returns an index below `len` that changes with each `turn`. Steps of the golden ratio spread the indices evenly.
+/// Returns an index below `len` that changes with each `turn`. Steps of the golden ratio spread the
+/// indices evenly.
 fn rotating_index(turn: u16, len: usize) -> usize {
     (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
@@ -167,8 +168,8 @@ pub(super) fn send_on_links(
         link.on_message_sent(now, bytes.len(), is_ordered);
         outbox.transmit(link, PacketType::Data, bytes.clone());
     }
-    // A datagram that also goes through a relay isn't kept. It would be stale by the time the link goes down, and a message of an earlier
-    // ring breaks the current ring.
+    // A datagram that also goes through a relay isn't kept. It would be stale by the time the link
+    // goes down, and a message of an earlier ring breaks the current ring.
     let is_relayed = host.needed_relay(now).is_some();
     let is_redundant =
         host.relay_route.is_some() || host.links.iter().filter(|link| link.is_up).count() > 1;

@@ -1,5 +1,5 @@
-//! What happens when a link comes up, goes down or changes its MTU: the event is reported, relay routes are recomputed, and datagrams that
-//! may have been lost are resent.
+//! What happens when a link comes up, goes down or changes its MTU: the event is reported, relay
+//! routes are recomputed, and datagrams that may have been lost are resent.
 
 use core::net::IpAddr;
 
@@ -60,7 +60,8 @@ impl Knet {
         }
     }
 
-    /// Resends an encrypted datagram through a relay. It has to be decrypted first, since a relayed packet has another header.
+    /// Resends an encrypted datagram through a relay. It has to be decrypted first, since a relayed
+    /// packet has another header.
     fn resend_through_relay(&mut self, now: Instant, index: usize, bytes: &[u8]) {
         let mut bytes = bytes.to_vec();
         let range = self.outbox.slots.open(&mut bytes);

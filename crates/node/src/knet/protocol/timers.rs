@@ -1,5 +1,5 @@
-//! Handles [`Input::Timeout`](crate::knet::Input::Timeout): sends the pings, MTU probes and route advertisements that are due, takes silent links
-//! down, and computes the next deadline.
+//! Handles [`Input::Timeout`](crate::knet::Input::Timeout): sends the pings, MTU probes and route
+//! advertisements that are due, takes silent links down, and computes the next deadline.
 
 use core::time::Duration;
 
@@ -50,7 +50,8 @@ impl Knet {
         self.wake = self.next_deadline(now);
     }
 
-    /// Recomputes the next deadline after a pong, so that this node doesn't wake up to repeat a ping that has been answered.
+    /// Recomputes the next deadline after a pong, so that this node doesn't wake up to repeat a
+    /// ping that has been answered.
     pub(super) fn postpone_wakeup(&mut self, now: Instant) {
         if self.wake > now {
             self.wake = self.next_deadline(now);
@@ -88,8 +89,8 @@ impl Knet {
             .max(now)
     }
 
-    /// Pings a link if that is due. If the link is suspect, this also pings the other links, and resends the datagrams in flight on another
-    /// path.
+    /// Pings a link if that is due. If the link is suspect, this also pings the other links, and
+    /// resends the datagrams in flight on another path.
     fn ping_if_due(&mut self, now: Instant, index: usize, place: usize) {
         let seq = self.seq();
         let host = &mut self.hosts[index];

@@ -1,5 +1,6 @@
-//! The implementation of [`ResourceManager`] for builds with the feature `resources`. It passes the ring's memberships, messages and token
-//! visits to the manager, and the manager's messages back to the ring.
+//! The implementation of [`ResourceManager`] for builds with the feature `resources`. It passes the
+//! ring's memberships, messages and token visits to the manager, and the manager's messages back to
+//! the ring.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -36,7 +37,8 @@ impl ManagerState {
         &self.manager
     }
 
-    /// Tells the ring whether the manager needs corosync's timeouts, and why. Returns true if a reason has changed.
+    /// Tells the ring whether the manager needs corosync's timeouts, and why. Returns true if a
+    /// reason has changed.
     fn announce_needs(&mut self, now: Instant, engine: &mut Engine) -> bool {
         let mut has_changed = false;
         for (cause, applies, known) in [
@@ -59,7 +61,8 @@ impl ManagerState {
         has_changed
     }
 
-    /// Sends the manager's messages as long as the send queue accepts them. Returns true if any were taken.
+    /// Sends the manager's messages as long as the send queue accepts them. Returns true if any
+    /// were taken.
     fn send_messages(&mut self, now: Instant, engine: &mut Engine) -> bool {
         let mut sent = false;
         while let Some(payload) = self.manager.next_message() {
@@ -70,7 +73,8 @@ impl ManagerState {
                 payload,
             };
             match engine.handle_input(now, multicast) {
-                // The message is sent again after the next delivery, which frees space in the queue.
+                // The message is sent again after the next delivery, which frees space in the
+                // queue.
                 Err(Rejected::QueueFull { .. }) => break,
                 // After another error the node is leaving, and the message is no longer needed.
                 Ok(()) | Err(_) => self.manager.message_taken(),

@@ -1,8 +1,9 @@
-//! Connects a [`Stack`](super::Stack) with its resource manager, which only exists with the feature `resources`.
+//! Connects a [`Stack`](super::Stack) with its resource manager, which only exists with the feature
+//! `resources`.
 //!
-//! The node calls nothing but the trait [`ResourceManager`], whose default methods describe a node without a manager. The trait and
-//! [`NoManager`] are compiled in every build, and the real manager is private to `managed`. So code that compiles with the feature also
-//! compiles without it.
+//! The node calls nothing but the trait [`ResourceManager`], whose default methods describe a node
+//! without a manager. The trait and [`NoManager`] are compiled in every build, and the real manager
+//! is private to `managed`. So code that compiles with the feature also compiles without it.
 
 #[cfg(feature = "resources")]
 mod managed;
@@ -20,7 +21,8 @@ pub(crate) use managed::ManagerState as Resources;
 #[cfg(not(feature = "resources"))]
 pub(crate) type Resources = NoManager;
 
-/// A type without values. In a build without the feature `resources`, it is the manager, its settings, its inputs and its outputs.
+/// A type without values. In a build without the feature `resources`, it is the manager, its
+/// settings, its inputs and its outputs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 #[cfg_attr(
@@ -57,7 +59,8 @@ pub(crate) trait ResourceManager: Sized {
     /// Joins the process group in which the managers of all nodes talk to each other.
     fn join_group(&self, now: Instant, engine: &mut Engine) {}
 
-    /// Shows an input to the manager before the ring gets it. `Break` holds the result of an input that the ring must not get.
+    /// Shows an input to the manager before the ring gets it. `Break` holds the result of an input
+    /// that the ring must not get.
     fn intercept(
         &mut self,
         now: Instant,
@@ -74,10 +77,12 @@ pub(crate) trait ResourceManager: Sized {
     /// Tells the manager whether quorum currently takes a majority of the nodelist's votes.
     fn update_votes(&mut self, engine: &Engine, config: &Config) {}
 
-    /// Tells the manager what the ring has seen of the token and of each member, as evidence for leases.
+    /// Tells the manager what the ring has seen of the token and of each member, as evidence for
+    /// leases.
     fn after_input(&mut self, now: Instant, engine: &mut Engine) {}
 
-    /// Shows an output of the ring to the manager. Returns true if the output is for the manager only.
+    /// Shows an output of the ring to the manager. Returns true if the output is for the manager
+    /// only.
     fn notify(&mut self, now: Instant, output: &Output, config: &Config) -> bool {
         false
     }
@@ -90,7 +95,8 @@ pub(crate) trait ResourceManager: Sized {
         false
     }
 
-    /// Returns true once, when a leaving node's resources have stopped and the node may leave the ring.
+    /// Returns true once, when a leaving node's resources have stopped and the node may leave the
+    /// ring.
     fn finish_leaving(&mut self) -> bool {
         false
     }

@@ -1,4 +1,5 @@
-//! Interprets the fuzzer's bytes as a packet, and as inputs of a node with two neighbours and two links.
+//! Interprets the fuzzer's bytes as a packet, and as inputs of a node with two neighbours and two
+//! links.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -7,8 +8,8 @@ use ringwright_node::unstable::knet::packet::Packet;
 use ringwright_node::unstable::knet::{Config, Input, Knet, MESSAGE_LEN_MAX, Output, Slots};
 use ringwright_totem::{Instant, NodeId, Target};
 
-/// Maximum number of outputs of one input: the longest message in the shortest packets to two nodes over two links, and resent
-/// datagrams.
+/// Maximum number of outputs of one input: the longest message in the shortest packets to two nodes
+/// over two links, and resent datagrams.
 const OUTPUTS_MAX: usize = 2000;
 
 pub(crate) fn run(data: &[u8]) {
@@ -110,7 +111,8 @@ fn inputs(mut data: &[u8]) {
     }
 }
 
-/// Handles the outputs. The neighbours answer pings and probes if `answers` is even, so that links come up.
+/// Handles the outputs. The neighbours answer pings and probes if `answers` is even, so that links
+/// come up.
 fn answer(knet: &mut Knet, now: Instant, answers: u8) {
     for count in 0.. {
         assert!(count < OUTPUTS_MAX, "endless outputs");

@@ -1,4 +1,5 @@
-//! A job queue shared by all nodes. A worker leases a job: if it crashes or is too slow, another one takes the job over.
+//! A job queue shared by all nodes. A worker leases a job: if it crashes or is too slow, another
+//! one takes the job over.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

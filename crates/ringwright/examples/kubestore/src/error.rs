@@ -1,5 +1,5 @@
-//! The errors of a request. Clients recognise etcd's errors by their codes and texts, so a refusal that etcd also knows
-//! has exactly etcd's code and text.
+//! The errors of a request. Clients recognise etcd's errors by their codes and texts, so a refusal
+//! that etcd also knows has exactly etcd's code and text.
 
 use std::io;
 
@@ -10,7 +10,8 @@ use tonic::{Code, Status};
 /// A result whose error is either the client's or the database's.
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Why a request was refused. A refused request changes nothing. Each variant is explained by its text below.
+/// Why a request was refused. A refused request changes nothing. Each variant is explained by its
+/// text below.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub enum Refusal {
     EmptyKey,
@@ -111,7 +112,8 @@ pub fn ensure(holds: bool, otherwise: Refusal) -> Result<()> {
     if holds { Ok(()) } else { Err(otherwise.into()) }
 }
 
-/// Converts an error of the replica. The replica has already logged which members it is waiting for.
+/// Converts an error of the replica. The replica has already logged which members it is waiting
+/// for.
 pub fn unavailable(error: impl Into<ApplyError>) -> Status {
     match error.into() {
         ApplyError::Unavailable(_) => Refusal::NoLeader.into(),

@@ -1,4 +1,5 @@
-//! Routes gRPC calls and plain HTTP requests to their handlers by name, and refuses all other calls.
+//! Routes gRPC calls and plain HTTP requests to their handlers by name, and refuses all other
+//! calls.
 
 use std::future::ready;
 
@@ -106,7 +107,8 @@ pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response
 }
 
 fn grpc<In: Message + Default + 'static, Out: Message + 'static>() -> Grpc<ProstCodec<Out, In>> {
-    // As in etcd, a message that is only a little too large is still read, so that it gets the error that clients know.
+    // As in etcd, a message that is only a little too large is still read, so that it gets the
+    // error that clients know.
     Grpc::new(ProstCodec::default()).max_decoding_message_size(REQUEST_BYTES_MAX + (512 << 10))
 }
 
@@ -127,7 +129,8 @@ where
     grpc().unary(service, call).await
 }
 
-/// Starts a task for a call that has a stream in each direction. If the task fails, its error ends the call.
+/// Starts a task for a call that has a stream in each direction. If the task fails, its error ends
+/// the call.
 async fn streaming<In, Out, F>(
     call: http::Request<Body>,
     serve: impl Fn(Streaming<In>, mpsc::Sender<Answer<Out>>) -> F + Sync,

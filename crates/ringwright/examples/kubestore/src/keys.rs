@@ -1,8 +1,8 @@
-//! The keys and their history, as in etcd's data model: each change of the store has a *revision*, and reads may name an earlier revision
-//! until that revision is *compacted*.
+//! The keys and their history, as in etcd's data model: each change of the store has a *revision*,
+//! and reads may name an earlier revision until that revision is *compacted*.
 //!
-//! Two tables hold the history. [`RECORDS`] has every change in the order of the revisions, which is what a watch reads. [`VERSIONS`]
-//! lists the changes of each key, which is what a range reads.
+//! Two tables hold the history. [`RECORDS`] has every change in the order of the revisions, which
+//! is what a watch reads. [`VERSIONS`] lists the changes of each key, which is what a range reads.
 
 use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::ops::RangeInclusive;
@@ -21,13 +21,15 @@ pub type VersionKey = (&'static [u8], i64, u32);
 
 /// Each change as an encoded `KeyValue`. A deletion is a record with version 0.
 pub const RECORDS: TableDefinition<Position, &[u8]> = TableDefinition::new("records");
-/// The changes of each key, with the lease that each change gave the key: 0 for no lease, and `None` for a deletion.
+/// The changes of each key, with the lease that each change gave the key: 0 for no lease, and
+/// `None` for a deletion.
 pub const VERSIONS: TableDefinition<VersionKey, Option<i64>> = TableDefinition::new("versions");
 
 /// One call of [`Keys::events`] ends with the revision that exceeds this many bytes of records.
 const EVENT_BYTES: usize = 512 << 10;
 
-/// A range reads at most this many versions of a key one by one. Searching for the right version and for the next key is then cheaper.
+/// A range reads at most this many versions of a key one by one. Searching for the right version
+/// and for the next key is then cheaper.
 const SCANNED_MAX: usize = 8;
 
 /// A range of keys in etcd's notation.
@@ -35,7 +37,8 @@ const SCANNED_MAX: usize = 8;
 pub struct KeyRange<'a> {
     /// The first key.
     pub key: &'a [u8],
-    /// The key after the range. If it is empty, the range is the single key. If it is one zero byte, the range has no end.
+    /// The key after the range. If it is empty, the range is the single key. If it is one zero
+    /// byte, the range has no end.
     pub end: &'a [u8],
 }
 
@@ -86,7 +89,8 @@ pub fn header(revision: i64) -> Option<PbResponseHeader> {
 impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'static [u8]>>
     Keys<V, R>
 {
-    /// Returns the position and the lease of a key's value at a revision; `None` if the key doesn't exist then.
+    /// Returns the position and the lease of a key's value at a revision; `None` if the key doesn't
+    /// exist then.
     pub fn find(&self, key: &[u8], revision: i64) -> Result<Option<(Position, i64)>> {
         let last = self
             .versions
@@ -114,7 +118,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             .transpose()
     }
 
-    /// Returns the positions of the values that a range has at a revision, in the order of their keys.
+    /// Returns the positions of the values that a range has at a revision, in the order of their
+    /// keys.
     pub fn positions(&self, range: KeyRange, revision: i64) -> Result<Vec<Position>> {
         let end = match range.end {
             [] => {
@@ -154,7 +159,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
         Ok(found)
     }
 
-    /// Returns the revision that a request names, if that revision can be read. Zero and less stand for the latest revision.
+    /// Returns the revision that a request names, if that revision can be read. Zero and less stand
+    /// for the latest revision.
     pub fn resolve(&self, revision: i64) -> Result<i64> {
         ensure(revision <= self.revision, Refusal::FutureRevision)?;
         ensure(
@@ -181,7 +187,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             (request.min_mod_revision, request.max_mod_revision),
             (request.min_create_revision, request.max_create_revision),
         );
-        // Without an explicit order, etcd applies the limit before it sorts, even if the request names something to sort by.
+        // Without an explicit order, etcd applies the limit before it sorts, even if the request
+        // names something to sort by.
         let needs_all =
             request.sort_order() != SortOrder::None || modified != (0, 0) || created != (0, 0);
         let wanted = match (request.count_only, needs_all) {
@@ -193,7 +200,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
         let mut kvs = Vec::new();
         for position in positions.iter().take(wanted) {
             let mut kv = self.record(*position)?;
-            // Values that aren't needed are dropped at once, because a range may be as large as the database.
+            // Values that aren't needed are dropped at once, because a range may be as large as the
+            // database.
             if request.keys_only && request.sort_target() != SortTarget::Value {
                 kv.value = Vec::new();
             }
@@ -215,7 +223,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
         })
     }
 
-    /// Returns the events of a range in the first of these revisions, and the revision to continue with. A revision is never split.
+    /// Returns the events of a range in the first of these revisions, and the revision to continue
+    /// with. A revision is never split.
     pub fn events(
         &self,
         range: KeyRange,
@@ -236,7 +245,8 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             bytes += record.value().len();
             let kv = PbKeyValue::decode(record.value())?;
             if range.contains(&kv.key) {
-                // A compacted value may still be in the table, but all members must give the same answer.
+                // A compacted value may still be in the table, but all members must give the same
+                // answer.
                 let has_previous = with_previous && kv.version != 1 && revision > self.compacted;
                 let prev_kv = if has_previous {
                     self.get(&kv.key, revision - 1)?

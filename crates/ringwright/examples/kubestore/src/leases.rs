@@ -1,5 +1,6 @@
-//! etcd's leases: keys that are deleted unless their lease is renewed in time. Deadlines are in the replica's agreed time, so no member has
-//! to lead the expiry, and a lease keeps its deadline when members fail.
+//! etcd's leases: keys that are deleted unless their lease is renewed in time. Deadlines are in the
+//! replica's agreed time, so no member has to lead the expiry, and a lease keeps its deadline when
+//! members fail.
 
 use etcd_client::proto::{
     PbLeaseGrantResponse, PbLeaseKeepAliveResponse, PbLeaseLeasesResponse, PbLeaseStatus,
@@ -19,7 +20,8 @@ const TTL_MIN: i64 = 2;
 const TTL_MAX: i64 = 9_000_000_000;
 /// One second in microseconds.
 const SECOND: i64 = 1_000_000;
-/// One call of [`Writer::expire_leases`] ends this many leases, so that other commands don't wait long.
+/// One call of [`Writer::expire_leases`] ends this many leases, so that other commands don't wait
+/// long.
 const LEASES_PER_STEP: usize = 100;
 
 /// In all methods, `now` is the agreed time in microseconds, rounded down.
@@ -55,7 +57,8 @@ impl Writer<'_> {
         self.set_lease(id, Some((ttl, now + ttl * SECOND + 1)))
     }
 
-    /// Creates a lease. If `id` is 0, an id is derived from the command's index, which no other command has.
+    /// Creates a lease. If `id` is 0, an id is derived from the command's index, which no other
+    /// command has.
     pub fn grant(
         &mut self,
         mut id: i64,

@@ -1,7 +1,8 @@
 //! The part of etcd's API that Kubernetes uses, on a replica of ringwright. README.md describes it.
 //!
-//! A call goes from `grpc` to `member` or `watch`. A write is checked by `validate`, replicated, and applied by `store` with `writer` and
-//! `leases`. A read takes a view of the store, which `keys` searches.
+//! A call goes from `grpc` to `member` or `watch`. A write is checked by `validate`, replicated,
+//! and applied by `store` with `writer` and `leases`. A read takes a view of the store, which
+//! `keys` searches.
 
 mod error;
 mod grpc;
@@ -33,7 +34,8 @@ use tracing_subscriber::{filter::Targets, prelude::*};
 use crate::member::Member;
 use crate::store::Store;
 
-/// Runs one member of a datastore for Kubernetes. This is an example, not a supported replacement for etcd.
+/// Runs one member of a datastore for Kubernetes. This is an example, not a supported replacement
+/// for etcd.
 #[derive(Parser)]
 #[command(next_line_help = true)]
 struct Options {
@@ -84,7 +86,8 @@ fn server(options: &Options) -> Result<Server, Box<dyn Error>> {
         .accept_http1(true)
         // Pings find the connections of clients whose hosts are gone, and so end their watches.
         .http2_keepalive_interval(Some(Duration::from_secs(30)))
-        // An API server cancels many calls at once when its own clients leave. By default, 20 such calls close the connection.
+        // An API server cancels many calls at once when its own clients leave. By default, 20 such
+        // calls close the connection.
         .http2_max_pending_accept_reset_streams(Some(10_000));
     match (&options.cert_file, &options.key_file, &options.trusted_ca_file) {
         (Some(certificate), Some(key), Some(authority)) => {
@@ -101,7 +104,8 @@ fn server(options: &Options) -> Result<Server, Box<dyn Error>> {
     }
 }
 
-/// Waits until the replica has ended, for example because the other members have retired this member's disk.
+/// Waits until the replica has ended, for example because the other members have retired this
+/// member's disk.
 async fn ended(member: &Member) -> ringwright::Ended {
     loop {
         match member.replica.status().await {
@@ -112,7 +116,8 @@ async fn ended(member: &Member) -> ringwright::Ended {
 }
 
 async fn run(options: Options) -> Result<(), Box<dyn Error>> {
-    // A lone node has to be founded by an operator, because it might be a member of a larger cluster that has lost its disk.
+    // A lone node has to be founded by an operator, because it might be a member of a larger
+    // cluster that has lost its disk.
     if options.peers.len() < 2 {
         return Err(
             "a cluster of one member is not supported: list three members in --peers".into(),
@@ -154,7 +159,8 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         replica: node.replica("keys", WithStorage(store)).await?,
     };
 
-    // With this signal, an operator says that this member's data is right, although another member's data differs.
+    // With this signal, an operator says that this member's data is right, although another
+    // member's data differs.
     let (mut trusted, replica) = (signal(SignalKind::user_defined1())?, member.replica.clone());
     tokio::spawn(async move {
         while trusted.recv().await.is_some() {
@@ -168,7 +174,8 @@ async fn run(options: Options) -> Result<(), Box<dyn Error>> {
         async move { Ok::<_, Infallible>(grpc::route(&member, call).await) }
     });
     let serve = async {
-        // As in etcd, connections wait until then. A gRPC client only sends calls to the members that have answered its handshake.
+        // As in etcd, connections wait until then. A gRPC client only sends calls to the members
+        // that have answered its handshake.
         while node.readiness().await.is_err() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -198,7 +205,8 @@ async fn main() -> ExitCode {
         .with_writer(io::stderr)
         .with_target(false);
     tracing_subscriber::registry().with(log).with(levels).init();
-    // A panic could leave half a command in the database's open transaction, so it has to end the process: see store.rs.
+    // A panic could leave half a command in the database's open transaction, so it has to end the
+    // process: see store.rs.
     std::panic::set_hook(Box::new(|panic| {
         eprintln!("kubestore {panic}");
         std::process::abort();

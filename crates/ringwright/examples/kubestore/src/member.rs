@@ -1,4 +1,5 @@
-//! Answers the calls that have one request and one response. Writes become commands of the replica, and reads take a view of its store.
+//! Answers the calls that have one request and one response. Writes become commands of the replica,
+//! and reads take a view of its store.
 
 use etcd_client::proto::{
     PbAlarmMember, PbAlarmRequest, PbAlarmResponse, PbCompactionRequest, PbCompactionResponse,
@@ -20,7 +21,8 @@ use crate::error::unavailable;
 use crate::store::{Command, Store};
 use crate::validate;
 
-/// The version of etcd whose behaviour this program has. Kubernetes only relies on progress requests from 3.5.13 on.
+/// The version of etcd whose behaviour this program has. Kubernetes only relies on progress
+/// requests from 3.5.13 on.
 pub const ETCD_VERSION: &str = "3.5.16";
 
 /// The result of a call.
@@ -71,7 +73,8 @@ impl Member {
 
     pub async fn range(&self, request: PbRangeRequest) -> Answer<PbRangeResponse> {
         validate::range(&request)?;
-        // A member that has no revision yet may have lost its disk, and must not pass for an empty store.
+        // A member that has no revision yet may have lost its disk, and must not pass for an empty
+        // store.
         let view = if request.serializable
             && self
                 .replica
@@ -88,7 +91,8 @@ impl Member {
         let response = if request.range_end.is_empty() {
             view.range(&request)?
         } else {
-            // A range may cover the whole database, so it must not hold up the tasks of this thread.
+            // A range may cover the whole database, so it must not hold up the tasks of this
+            // thread.
             let reading = tokio::task::spawn_blocking(move || view.range(&request));
             reading
                 .await

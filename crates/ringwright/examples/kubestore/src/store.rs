@@ -1,8 +1,10 @@
 //! The replicated state: a redb database that implements ringwright's [`Storage`].
 //!
-//! The replica's log makes commands durable, so the database only has to be synced for a checkpoint. Many commands share one write
-//! transaction, which stays open until somebody needs a view of the data. A failure within a command would leave half of that command in
-//! the transaction, so it ends the process. After a restart, the replica repeats the commands that the database has lost.
+//! The replica's log makes commands durable, so the database only has to be synced for a
+//! checkpoint. Many commands share one write transaction, which stays open until somebody needs a
+//! view of the data. A failure within a command would leave half of that command in the
+//! transaction, so it ends the process. After a restart, the replica repeats the commands that the
+//! database has lost.
 
 use std::io::{self, Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -31,7 +33,8 @@ const COUNTERS: TableDefinition<(), (u64, i64, i64, Position, Option<i64>)> =
 /// The size of redb's cache, in bytes. Other pages are read from the kernel's cache.
 const CACHE_BYTES: usize = 32 << 20;
 
-/// A change of the store. Each variant names the protobuf message in its reply. If it names no message, the response is empty.
+/// A change of the store. Each variant names the protobuf message in its reply. If it names no
+/// message, the response is empty.
 #[derive(Serialize, Deserialize)]
 pub enum Command {
     /// A put, a deletion or a transaction, as an encoded `RequestOp`. Answered with a `ResponseOp`.
@@ -44,7 +47,8 @@ pub enum Command {
     Renew(i64),
     /// Revokes a lease.
     Revoke(i64),
-    /// Describes a lease, with its keys if the flag is set. Only a command sees the present time. Answered with a `LeaseTimeToLiveResponse`.
+    /// Describes a lease, with its keys if the flag is set. Only a command sees the present time.
+    /// Answered with a `LeaseTimeToLiveResponse`.
     TimeToLive(i64, bool),
     /// Answered with a `LeaseLeasesResponse`.
     ListLeases,
@@ -57,7 +61,8 @@ pub enum Command {
 pub struct Reply {
     /// The store's revision after the command.
     pub revision: i64,
-    /// The lowest and the highest key that the command has changed. Watches of other keys needn't read the database.
+    /// The lowest and the highest key that the command has changed. Watches of other keys needn't
+    /// read the database.
     pub changed: Option<(ByteBuf, ByteBuf)>,
     /// The encoded response.
     pub response: std::result::Result<ByteBuf, Refusal>,
@@ -79,7 +84,8 @@ struct Counters {
 }
 
 self_cell::self_cell!(
-    /// A write transaction and its writer. Opening the tables for each command would take a third of the time of a put.
+    /// A write transaction and its writer. Opening the tables for each command would take a third
+    /// of the time of a put.
     struct Open {
         owner: WriteTransaction,
         #[not_covariant]
@@ -89,7 +95,8 @@ self_cell::self_cell!(
 
 /// What the store shares with the thread that makes it durable.
 struct Shared {
-    /// The write transaction with the commands since the last commit. It is declared first, because it must end before the database.
+    /// The write transaction with the commands since the last commit. It is declared first, because
+    /// it must end before the database.
     open: Option<Open>,
     /// The database.
     database: Database,
@@ -120,7 +127,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Commits all commands so far, or ends the process, because the commands of a transaction that fails are lost.
+    /// Commits all commands so far, or ends the process, because the commands of a transaction that
+    /// fails are lost.
     fn commit(&mut self, durability: Durability) {
         let Counters {
             index,
@@ -186,7 +194,8 @@ impl Store {
             .set_check_integrity_on_open(true)
             .create(path)?;
         let transaction = database.begin_write()?;
-        // Opening a table creates it, which a read transaction can't do. The writer opens the other tables that are read.
+        // Opening a table creates it, which a read transaction can't do. The writer opens the other
+        // tables that are read.
         drop(transaction.open_table(LEASES)?);
         let stored = transaction
             .open_table(COUNTERS)?
@@ -265,7 +274,8 @@ impl Store {
         // Writes change no deadline, and are by far the most frequent commands.
         if !matches!(command, Command::Write(_)) {
             let cleanup = (counters.cleaned.0 < counters.compacted).then_some(self.now);
-            // With work left over, the timer is set to the present. A timer that stayed the same would only be repeated after a pause.
+            // With work left over, the timer is set to the present. A timer that stayed the same
+            // would only be repeated after a pause.
             let expiry = writer
                 .next_expiry()?
                 .map(|(deadline, _)| deadline.max(self.now));
@@ -294,7 +304,8 @@ impl Store {
                 let operation = PbTxnRequestOp::decode(&bytes[..])
                     .ok()
                     .and_then(|it| it.request);
-                // Wrapping a transaction in a `RequestOp` may have exceeded prost's limit for nesting.
+                // Wrapping a transaction in a `RequestOp` may have exceeded prost's limit for
+                // nesting.
                 let response = writer.write(&operation.ok_or(Refusal::TooManyOperations)?)?;
                 PbResponseOp {
                     response: Some(response),
@@ -377,8 +388,9 @@ impl Storage for Store {
 
 /// The store at the moment of a checkpoint.
 ///
-/// Its bytes are numbers of 8 bytes, and records: the revision, the compacted revision, the number of leases and the number of records;
-/// each lease's id, time to live and deadline; each record's length and bytes. The other tables are derived from these.
+/// Its bytes are numbers of 8 bytes, and records: the revision, the compacted revision, the number
+/// of leases and the number of records; each lease's id, time to live and deadline; each record's
+/// length and bytes. The other tables are derived from these.
 pub struct Snapshot {
     /// The tables at that moment.
     data: ReadTransaction,
@@ -404,7 +416,8 @@ impl Checkpoint for Snapshot {
 }
 
 impl Snapshot {
-    /// Hashes all that a client can read. Compacted versions are left out, because a member that has fetched a snapshot frees them later.
+    /// Hashes all that a client can read. Compacted versions are left out, because a member that
+    /// has fetched a snapshot frees them later.
     fn hash_visible_data(&self) -> Result<u64> {
         let Counters {
             revision,
@@ -471,7 +484,8 @@ fn read_numbers<const N: usize>(from: &mut dyn Read) -> io::Result<[i64; N]> {
     Ok(numbers.map(i64::from_le_bytes))
 }
 
-/// Replaces all tables by the content of a [`Snapshot`]. Returns its revision and its compacted revision.
+/// Replaces all tables by the content of a [`Snapshot`]. Returns its revision and its compacted
+/// revision.
 fn read_snapshot(transaction: &WriteTransaction, from: &mut dyn Read) -> Result<(i64, i64)> {
     transaction.delete_table(RECORDS)?;
     transaction.delete_table(VERSIONS)?;

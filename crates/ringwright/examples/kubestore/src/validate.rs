@@ -8,7 +8,8 @@ use etcd_client::{SortOrder, SortTarget};
 use crate::error::{Refusal, Result, ensure};
 use crate::keys::KeyRange;
 
-/// etcd's default limit for the comparisons of a transaction, and for the operations in each of its branches.
+/// etcd's default limit for the comparisons of a transaction, and for the operations in each of its
+/// branches.
 const OPERATIONS_MAX: usize = 128;
 /// etcd's default limit for the size of a write, in bytes.
 pub const REQUEST_BYTES_MAX: usize = 1536 << 10;
@@ -34,7 +35,8 @@ pub fn range(request: &PbRangeRequest) -> Result<()> {
     ensure(is_known, Refusal::InvalidSortOption)
 }
 
-/// Checks the fields of an operation. If it is a transaction, it may have `limit` operations, together with any transaction inside it.
+/// Checks the fields of an operation. If it is a transaction, it may have `limit` operations,
+/// together with any transaction inside it.
 fn fields(operation: &Operation, limit: usize) -> Result<()> {
     match operation {
         Operation::RequestRange(request) => range(request),
@@ -94,8 +96,9 @@ impl<'a> Written<'a> {
 
 /// Returns what a branch writes, and fails if it writes a key twice.
 ///
-/// Like etcd, this lets two cases pass: a deletion without an end, and a deletion in a nested transaction after the nested transaction
-/// with the put. The key then has two changes in one revision.
+/// Like etcd, this lets two cases pass: a deletion without an end, and a deletion in a nested
+/// transaction after the nested transaction with the put. The key then has two changes in one
+/// revision.
 fn written_keys(branch: &[PbTxnRequestOp]) -> Result<Written<'_>> {
     let (mut written, operations) = (Written::default(), || {
         branch.iter().filter_map(|it| it.request.as_ref())

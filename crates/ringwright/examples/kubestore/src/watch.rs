@@ -1,7 +1,8 @@
 //! A stream of watches. Each watch gets every change of its keys from a revision on, in order.
 //!
-//! The stream follows the replica's changes to learn of new revisions, and which keys they touch. The events themselves always come from
-//! the database, so a watch that starts in the past and a watch whose client is slow need no special treatment, and nothing is queued.
+//! The stream follows the replica's changes to learn of new revisions, and which keys they touch.
+//! The events themselves always come from the database, so a watch that starts in the past and a
+//! watch whose client is slow need no special treatment, and nothing is queued.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,7 +18,8 @@ use crate::keys::KeyRange;
 use crate::member::{Answer, Member};
 use crate::store::{Command, Reply, Store};
 
-/// The interval of progress notifications, and of the checks for a leader. kubeadm gives etcd the same interval for the notifications.
+/// The interval of progress notifications, and of the checks for a leader. kubeadm gives etcd the
+/// same interval for the notifications.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 /// The id in a response that concerns all watches of the stream, or none.
 const NO_WATCH: i64 = -1;
@@ -30,7 +32,8 @@ struct Watch {
     end: Vec<u8>,
     /// The first revision whose events the client hasn't had.
     next: i64,
-    /// The types of events to leave out. etcd numbers filters and types alike: 0 for a put, 1 for a deletion.
+    /// The types of events to leave out. etcd numbers filters and types alike: 0 for a put, 1 for a
+    /// deletion.
     filters: Vec<i32>,
     /// True if events carry the key's previous value.
     with_previous: bool,
@@ -52,7 +55,8 @@ pub struct Stream {
     revision: i64,
     /// The watches by their ids.
     watches: BTreeMap<i64, Watch>,
-    /// The watches that a compaction has ended. As in etcd, the client may still cancel them, and is answered.
+    /// The watches that a compaction has ended. As in etcd, the client may still cancel them, and
+    /// is answered.
     compacted: BTreeSet<i64>,
     /// The next id for a client that chooses none.
     next_id: i64,
@@ -71,8 +75,9 @@ async fn follow(member: &Member) -> Answer<(i64, Changes<WithStorage<Store>>)> {
 }
 
 impl Stream {
-    /// Serves a stream until its client is gone. If `needs_leader` is true, the stream also ends when this member has lost its majority,
-    /// so that the client goes to another member instead of seeing no changes.
+    /// Serves a stream until its client is gone. If `needs_leader` is true, the stream also ends
+    /// when this member has lost its majority, so that the client goes to another member instead of
+    /// seeing no changes.
     pub async fn serve(
         member: Member,
         mut requests: Streaming<PbWatchRequest>,
@@ -206,7 +211,8 @@ impl Stream {
                     .retain(|it| !watch.filters.contains(&it.r#type));
                 watch.has_had_events |= !response.events.is_empty();
             }
-            // While a view exists, the database can't reuse its space. So no view is kept while the stream waits for its client.
+            // While a view exists, the database can't reuse its space. So no view is kept while the
+            // stream waits for its client.
             view = Some(keys).filter(|_| self.responses.capacity() > 0);
             if response.canceled || !response.events.is_empty() {
                 self.send(id, response).await?;
@@ -295,7 +301,8 @@ impl Stream {
 
     /// Tells the client that all its watches have had their events up to the stream's revision.
     async fn answer_progress_request(&mut self) -> Answer<()> {
-        // A client resumes its watches after the reported revision. A watch that starts at a later revision would then go back.
+        // A client resumes its watches after the reported revision. A watch that starts at a later
+        // revision would then go back.
         if self.watches.values().all(|it| it.next == self.revision + 1) {
             self.owes_progress = false;
             self.send(NO_WATCH, PbWatchResponse::default()).await?;
@@ -303,9 +310,11 @@ impl Stream {
         Ok(())
     }
 
-    /// Checks for a majority, and reports the revision to the watches that have had no events since the last interval.
+    /// Checks for a majority, and reports the revision to the watches that have had no events since
+    /// the last interval.
     async fn on_tick(&mut self, needs_leader: bool) -> Answer<()> {
-        // Only a member without a sequencer has to wait for a read, which fails unless a majority is back within the replica's timeout.
+        // Only a member without a sequencer has to wait for a read, which fails unless a majority
+        // is back within the replica's timeout.
         if needs_leader
             && self
                 .member

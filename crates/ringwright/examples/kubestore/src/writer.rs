@@ -1,4 +1,5 @@
-//! Changes the history: puts, deletions, transactions and compaction. Each operation makes all its checks before its first change.
+//! Changes the history: puts, deletions, transactions and compaction. Each operation makes all its
+//! checks before its first change.
 
 use std::cmp::Ordering;
 
@@ -14,16 +15,19 @@ use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 use crate::error::{Refusal, Result, ensure};
 use crate::keys::{KeyRange, Keys, Position, RECORDS, VERSIONS, VersionKey, header};
 
-/// Each lease by its id, with its time to live in seconds and its deadline in microseconds of agreed time.
+/// Each lease by its id, with its time to live in seconds and its deadline in microseconds of
+/// agreed time.
 pub const LEASES: TableDefinition<i64, (i64, i64)> = TableDefinition::new("leases");
 /// The keys of each lease.
 pub const LEASED_KEYS: TableDefinition<(i64, &[u8]), ()> = TableDefinition::new("leased keys");
 
-/// One call of [`Writer::remove_compacted`] looks at this many records, so that other commands don't wait long.
+/// One call of [`Writer::remove_compacted`] looks at this many records, so that other commands
+/// don't wait long.
 const RECORDS_PER_STEP: usize = 500;
 
-/// A write may compare or return this many bytes of records. Every member builds its response in memory, and does so again after a restart,
-/// so a request without this limit could keep the whole cluster down.
+/// A write may compare or return this many bytes of records. Every member builds its response in
+/// memory, and does so again after a restart, so a request without this limit could keep the whole
+/// cluster down.
 const READ_BYTES_MAX: usize = 16 << 20;
 
 /// Each record counts this many bytes more than its size, for its memory once it is decoded.
@@ -53,7 +57,8 @@ pub struct Writer<'t> {
     pub transaction: &'t WriteTransaction,
     /// The history.
     pub keys: Keys<Table<'t, VersionKey, Option<i64>>, Table<'t, Position, &'static [u8]>>,
-    /// The number of changes in the revision that is being written; 0 if the next change begins a revision.
+    /// The number of changes in the revision that is being written; 0 if the next change begins a
+    /// revision.
     pub changes: u32,
     /// The lowest and the highest key that the command has changed.
     pub changed: Option<(Vec<u8>, Vec<u8>)>,
@@ -159,7 +164,8 @@ impl<'t> Writer<'t> {
         self.run(&plan)
     }
 
-    /// Returns the positions of a range's values, and subtracts the size of their records from a budget.
+    /// Returns the positions of a range's values, and subtracts the size of their records from a
+    /// budget.
     fn charge(&self, range: KeyRange, revision: i64, budget: &mut usize) -> Result<Vec<Position>> {
         let positions = self.keys.positions(range, revision)?;
         for position in &positions {
@@ -175,7 +181,8 @@ impl<'t> Writer<'t> {
         Ok(positions)
     }
 
-    /// Decides all comparisons. Nested comparisons too see the data as it was before the transaction.
+    /// Decides all comparisons. Nested comparisons too see the data as it was before the
+    /// transaction.
     fn plan<'a>(&self, operation: &'a Operation, budget: &mut usize) -> Result<Plan<'a>> {
         let Operation::RequestTxn(txn) = operation else {
             return Ok(Plan::Single(operation));
@@ -309,7 +316,8 @@ impl<'t> Writer<'t> {
         })
     }
 
-    /// Makes the revisions before `revision` unreadable. [`Writer::remove_compacted`] frees their space later.
+    /// Makes the revisions before `revision` unreadable. [`Writer::remove_compacted`] frees their
+    /// space later.
     pub fn compact(&mut self, revision: i64) -> Result<()> {
         ensure(revision > self.keys.compacted, Refusal::Compacted)?;
         ensure(revision <= self.keys.revision, Refusal::FutureRevision)?;
@@ -317,7 +325,8 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
-    /// Removes some of the versions that no readable revision needs, beginning with the record at `from`. Returns where to continue.
+    /// Removes some of the versions that no readable revision needs, beginning with the record at
+    /// `from`. Returns where to continue.
     pub fn remove_compacted(&mut self, from: Position) -> Result<Position> {
         let (mut next, end) = (from, (self.keys.compacted, 0));
         for _ in 0..RECORDS_PER_STEP {
@@ -331,7 +340,8 @@ impl<'t> Writer<'t> {
             let Some((revision, number)) = first.filter(|it| *it < end) else {
                 return Ok(next.max(end));
             };
-            // A value makes the earlier versions of its key needless. A deletion is needless itself, too.
+            // A value makes the earlier versions of its key needless. A deletion is needless
+            // itself, too.
             let kv = self.keys.record((revision, number))?;
             let needless =
                 (&kv.key[..], 0, 0)..(&kv.key[..], revision, number + u32::from(kv.version == 0));
@@ -347,7 +357,8 @@ impl<'t> Writer<'t> {
     }
 }
 
-/// Returns true if a comparison holds for one key. An operand that doesn't belong to the target counts as zero or as empty.
+/// Returns true if a comparison holds for one key. An operand that doesn't belong to the target
+/// counts as zero or as empty.
 fn holds_for(compare: &PbCompare, kv: &PbKeyValue) -> bool {
     let order = match (compare.target(), &compare.target_union) {
         (PbCompareTarget::Version, Some(PbTargetUnion::Version(operand))) => {

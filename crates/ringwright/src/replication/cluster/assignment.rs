@@ -41,8 +41,9 @@ pub struct ShardsBuilder<T> {
 impl ReplicatedNode {
     /// Makes this node a candidate for owning a share of these items, such as shards.
     ///
-    /// Each item has at most one owner, which is chosen among the voters that are candidates for it. The items are spread evenly, and as
-    /// few as possible move: a fourth node takes 12 of 48 items, and when a node is lost, only its own items move.
+    /// Each item has at most one owner, which is chosen among the voters that are candidates for
+    /// it. The items are spread evenly, and as few as possible move: a fourth node takes 12 of 48
+    /// items, and when a node is lost, only its own items move.
     ///
     /// ```
     /// # #[tokio::main(flavor = "current_thread")]
@@ -63,8 +64,8 @@ impl ReplicatedNode {
     /// # }
     /// ```
     ///
-    /// Nodes compare items by their encoding, so all nodes must use the same type. Another call with the same name replaces this node's
-    /// list of items.
+    /// Nodes compare items by their encoding, so all nodes must use the same type. Another call
+    /// with the same name replaces this node's list of items.
     ///
     /// Cancel safe: if the future is dropped, the node's candidacy is unchanged.
     ///
@@ -80,7 +81,8 @@ impl ReplicatedNode {
         ShardsBuilder {
             node: self.clone(),
             name: name.into(),
-            // One item more than the limit is enough to report the error, even for an endless iterator.
+            // One item more than the limit is enough to report the error, even for an endless
+            // iterator.
             items: items.into_iter().take(ITEMS_MAX + 1).collect(),
             grace: Duration::from_secs(1),
         }
@@ -136,9 +138,9 @@ impl<T: Serialize + Send + 'static> IntoFuture for ShardsBuilder<T> {
 
 /// This node's share of some items; see [`ReplicatedNode::shards`].
 ///
-/// The node stops being a candidate when its last handle is dropped, also by a panic, and the other nodes then take the items at once. The
-/// handles are the clones of this value, the results of other calls of `shards` with the same name,
-/// and their [`OwnerGuard`]s.
+/// The node stops being a candidate when its last handle is dropped, also by a panic, and the other
+/// nodes then take the items at once. The handles are the clones of this value, the results of
+/// other calls of `shards` with the same name, and their [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
 pub struct Shards<T> {
@@ -166,8 +168,8 @@ impl<T: Clone> Shards<T> {
         .collect()
     }
 
-    /// Waits for the next item that this node gets. An item that returns to this node comes with a new guard and a higher fencing token.
-    /// Cancel safe.
+    /// Waits for the next item that this node gets. An item that returns to this node comes with a
+    /// new guard and a higher fencing token. Cancel safe.
     ///
     /// # Errors
     ///
@@ -192,8 +194,8 @@ impl<T: Clone> Shards<T> {
         self.items_after_token(0, usize::MAX)
     }
 
-    /// Returns an item's owner as this node last knew it; `None` if the item has no owner, or this node isn't quorate. Use it to redirect
-    /// clients to the owner.
+    /// Returns an item's owner as this node last knew it; `None` if the item has no owner, or this
+    /// node isn't quorate. Use it to redirect clients to the owner.
     #[must_use]
     pub fn owner(&self, item: &T) -> Option<Owner>
     where
@@ -208,7 +210,8 @@ impl<T: Clone> Shards<T> {
             .map(Owner::of_registry)
     }
 
-    /// Ends the candidacy, and gives up all of this node's items at once, so stop their work first. The other nodes take the items.
+    /// Ends the candidacy, and gives up all of this node's items at once, so stop their work first.
+    /// The other nodes take the items.
     ///
     /// Once the future has been polled, the candidacy ends even if the future is dropped.
     ///

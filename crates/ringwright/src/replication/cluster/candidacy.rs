@@ -1,5 +1,5 @@
-//! Ties this node's candidacy for a leadership or an assignment to the program's handles: the candidacy is withdrawn when the last handle
-//! is dropped.
+//! Ties this node's candidacy for a leadership or an assignment to the program's handles: the
+//! candidacy is withdrawn when the last handle is dropped.
 
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
@@ -13,8 +13,8 @@ use crate::replication::{CampaignError, ReplicatedNode};
 /// The maximum number of leaderships and assignments of one process.
 const CANDIDACIES_MAX: usize = 1024;
 
-/// A node's candidacies, by their name in the registry. The lock also keeps new candidacies and withdrawals in order on their way to the
-/// event loop.
+/// A node's candidacies, by their name in the registry. The lock also keeps new candidacies and
+/// withdrawals in order on their way to the event loop.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Candidacies(Arc<Mutex<VecMap<String, Weak<CandidacyHandle>>>>);
 
@@ -31,8 +31,8 @@ pub(super) struct CandidacyHandle {
 }
 
 impl Candidacies {
-    /// Makes the node a candidate, replacing its earlier candidacy for the same name. This doesn't wait, so no future can be dropped
-    /// halfway through it.
+    /// Makes the node a candidate, replacing its earlier candidacy for the same name. This doesn't
+    /// wait, so no future can be dropped halfway through it.
     pub(super) fn submit(
         &self,
         node: &ReplicatedNode,
@@ -65,7 +65,8 @@ impl CandidacyHandle {
     /// Withdraws the candidacy, and gives up what the node owns through it.
     pub(super) fn resign(&self) {
         let mut all = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // This candidacy may have been withdrawn before, and a new candidacy for the same name may have taken its place.
+        // This candidacy may have been withdrawn before, and a new candidacy for the same name may
+        // have taken its place.
         if all
             .get(&self.group)
             .is_some_and(|it| std::ptr::eq(it.as_ptr(), self))

@@ -72,7 +72,8 @@ impl Ownership {
         })
     }
 
-    /// Waits until the lease has ended. This reads the clock itself, because the node's thread may be too slow to report the end in time.
+    /// Waits until the lease has ended. This reads the clock itself, because the node's thread may
+    /// be too slow to report the end in time.
     pub(super) async fn wait_for_expiry(&self) {
         loop {
             let until = *self.until.borrow();
@@ -84,10 +85,12 @@ impl Ownership {
     }
 }
 
-/// The right to act as a leader, or as the owner of a shard. It rests on a lease, which a majority of the voters keeps renewing.
+/// The right to act as a leader, or as the owner of a shard. It rests on a lease, which a majority
+/// of the voters keeps renewing.
 ///
-/// Keep the guard while you work. When the item is to move to another node, that node starts once all clones of the guard have been
-/// dropped, or once the grace period is over. Dropping a guard at any other time changes nothing, as long as the program keeps its
+/// Keep the guard while you work. When the item is to move to another node, that node starts once
+/// all clones of the guard have been dropped, or once the grace period is over. Dropping a guard at
+/// any other time changes nothing, as long as the program keeps its
 /// [`Candidacy`](crate::replication::Candidacy) or [`Shards`](crate::replication::Shards). A guard
 /// alone also keeps the node a candidate.
 ///
@@ -108,18 +111,21 @@ pub struct OwnerGuard {
 }
 
 impl OwnerGuard {
-    /// Returns the fencing token, which is higher than the token of every earlier ownership in this cluster.
+    /// Returns the fencing token, which is higher than the token of every earlier ownership in this
+    /// cluster.
     ///
-    /// Tokens start at the number of microseconds since 1970, so they keep rising even after all disks were lost, unless a clock was wrong.
-    /// After a [restore](crate::replication::replica::ReplicaBuilder::restore), they are higher
-    /// than the tokens of the backup's cluster, whatever the clocks say.
+    /// Tokens start at the number of microseconds since 1970, so they keep rising even after all
+    /// disks were lost, unless a clock was wrong. After a
+    /// [restore](crate::replication::replica::ReplicaBuilder::restore), they are higher than the
+    /// tokens of the backup's cluster, whatever the clocks say.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.ownership.fence.token
     }
 
-    /// Returns true while no other node can own the item. It compares the lease with the clock, so the answer is also right just after the
-    /// process was paused or the machine was suspended. A hypervisor that pauses a virtual machine may stop that clock too.
+    /// Returns true while no other node can own the item. It compares the lease with the clock, so
+    /// the answer is also right just after the process was paused or the machine was suspended. A
+    /// hypervisor that pauses a virtual machine may stop that clock too.
     #[must_use]
     #[track_caller]
     pub fn is_valid(&self) -> bool {
@@ -135,7 +141,8 @@ impl OwnerGuard {
         self.ownership.is_valid()
     }
 
-    /// Waits until the node is asked to release the item, or has lost it. Then finish the work, and drop the guard. Cancel safe.
+    /// Waits until the node is asked to release the item, or has lost it. Then finish the work, and
+    /// drop the guard. Cancel safe.
     pub async fn ending(&self) {
         self.until(|phase| phase != Phase::Held).await;
     }

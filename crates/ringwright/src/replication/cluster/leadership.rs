@@ -22,7 +22,8 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The maximum length of a name, in bytes.
 const NAME_MAX: usize = 255;
 
-/// Checks the name of a leadership or an assignment, and returns its name in the registry, which has `kind` as a prefix.
+/// Checks the name of a leadership or an assignment, and returns its name in the registry, which
+/// has `kind` as a prefix.
 pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, InvalidName> {
     if name.is_empty() || name.len() > NAME_MAX || name.contains(char::is_control) {
         return Err(InvalidName(name.into()));
@@ -32,9 +33,9 @@ pub(super) fn registry_name(kind: &str, name: &str) -> Result<String, InvalidNam
 
 /// This node's candidacy for a leadership; see [`ReplicatedNode::campaign`], which has an example.
 ///
-/// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then takes over at once. The handles are the
-/// clones of this value, the results of other calls of `campaign` with the same name, and their
-/// [`OwnerGuard`]s.
+/// The candidacy ends when its last handle is dropped, also by a panic, and another candidate then
+/// takes over at once. The handles are the clones of this value, the results of other calls of
+/// `campaign` with the same name, and their [`OwnerGuard`]s.
 #[derive(Clone, Debug)]
 #[must_use = "the candidacy ends when this is dropped"]
 pub struct Candidacy {
@@ -54,8 +55,8 @@ impl Candidacy {
             .cloned()
     }
 
-    /// Returns true while this node is the leader. It compares the lease with the clock, so the answer is also right just after the process
-    /// was paused.
+    /// Returns true while this node is the leader. It compares the lease with the clock, so the
+    /// answer is also right just after the process was paused.
     #[must_use]
     pub fn is_leader(&self) -> bool {
         self.ownership().is_some_and(|it| it.is_valid())
@@ -93,8 +94,8 @@ impl Candidacy {
         }
     }
 
-    /// Hands the leadership to the candidate on node `to`. This node stays a candidate. The new leader starts when this node's lease guards
-    /// have been dropped, or after a second.
+    /// Hands the leadership to the candidate on node `to`. This node stays a candidate. The new
+    /// leader starts when this node's lease guards have been dropped, or after a second.
     ///
     /// If the future is dropped, the leadership may still be handed over.
     ///
@@ -119,8 +120,8 @@ impl Candidacy {
             .map_err(|error| error.map_refusal(|_| HandOverRefusal::NoCandidate(NodeId(to)).into()))
     }
 
-    /// Ends the candidacy for all its handles, and gives up the leadership at once, so stop the leader's work first. Another candidate
-    /// takes over.
+    /// Ends the candidacy for all its handles, and gives up the leadership at once, so stop the
+    /// leader's work first. Another candidate takes over.
     ///
     /// Once the future has been polled, the candidacy ends even if the future is dropped.
     ///
@@ -146,9 +147,9 @@ pub struct Leader {
 }
 
 impl Leader {
-    /// Returns the leader's node id and fencing token as this node last knew them; `None` if there is no leader, or this node isn't
-    /// quorate. Use it to redirect clients to the leader. Only a [`OwnerGuard`] gives the right to
-    /// act as the leader.
+    /// Returns the leader's node id and fencing token as this node last knew them; `None` if there
+    /// is no leader, or this node isn't quorate. Use it to redirect clients to the leader. Only a
+    /// [`OwnerGuard`] gives the right to act as the leader.
     #[must_use]
     pub fn now(&self) -> Option<Owner> {
         self.registry
@@ -158,8 +159,8 @@ impl Leader {
             .map(Owner::of_registry)
     }
 
-    /// Waits until [`Leader::now`] differs from what this method returned last time, and returns the new value. The first call waits until
-    /// there is a leader. Cancel safe.
+    /// Waits until [`Leader::now`] differs from what this method returned last time, and returns
+    /// the new value. The first call waits until there is a leader. Cancel safe.
     ///
     /// # Errors
     ///
@@ -176,10 +177,12 @@ impl Leader {
 }
 
 impl ReplicatedNode {
-    /// Makes this node a candidate for the leadership `name`. At most one candidate leads at any time, and only a voter can lead.
+    /// Makes this node a candidate for the leadership `name`. At most one candidate leads at any
+    /// time, and only a voter can lead.
     ///
-    /// A node stays the leader until it drops its last handle, resigns, hands over, [hangs](crate::Builder::hang_timeout), or loses its
-    /// majority. If the leader dies, the next leader starts when the lease has expired, which takes 0.35 s on a fast ring, and longer if
+    /// A node stays the leader until it drops its last handle, resigns, hands over,
+    /// [hangs](crate::Builder::hang_timeout), or loses its majority. If the leader dies, the next
+    /// leader starts when the lease has expired, which takes 0.35 s on a fast ring, and longer if
     /// the network or the machine is slow.
     ///
     /// Cancel safe: if the future is dropped, this call hasn't made the node a candidate.

@@ -39,16 +39,19 @@ impl Drop for FoundingRequest<'_> {
 }
 
 impl ReplicatedNode {
-    /// Founds a new cluster of the peers in this node's list, all of which must be running with empty directories.
+    /// Founds a new cluster of the peers in this node's list, all of which must be running with
+    /// empty directories.
     ///
     /// This call is needed for nodes with
     /// [`Builder::bootstrap_on_request`](crate::Builder::bootstrap_on_request), and for a node that
     /// [stores](crate::Builder::store) its state and lists only itself.
     ///
-    /// Call it once, on one node, when an operator asks for it. **Never call it at each start**: after the loss of a disk, that could found
-    /// a second cluster beside the first. The call fails on a node that has a cluster, so that this mistake shows at the first restart.
+    /// Call it once, on one node, when an operator asks for it. **Never call it at each start**:
+    /// after the loss of a disk, that could found a second cluster beside the first. The call fails
+    /// on a node that has a cluster, so that this mistake shows at the first restart.
     ///
-    /// If the future is dropped, the request is withdrawn. The cluster is still founded if the peers had already agreed to that.
+    /// If the future is dropped, the request is withdrawn. The cluster is still founded if the
+    /// peers had already agreed to that.
     ///
     /// # Errors
     ///
@@ -61,7 +64,8 @@ impl ReplicatedNode {
             let view = core.coordinator().and_then(|it| it.view());
             view.is_some_and(|it| it.identity.history.is_some())
         });
-        // Waiting for the status ensures that the event loop has started the cluster before the query runs.
+        // Waiting for the status ensures that the event loop has started the cluster before the
+        // query runs.
         cluster.registry.status().await?;
         if has_cluster.await.map_err(Ended::of_request)? {
             return Err(BootstrapRefusal::AlreadyBootstrapped.into());
@@ -108,9 +112,10 @@ impl ReplicatedNode {
         Ok(())
     }
 
-    /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated and stored, and applies to the quorum,
-    /// leaders, shards and replicas alike. With a rule for quorum or with resources, the terms of
-    /// [`PeerChange`] apply too, and a peer's address can't be changed.
+    /// Adds a peer, or changes a peer's address. Call it on one node only. The change is replicated
+    /// and stored, and applies to the quorum, leaders, shards and replicas alike. With a rule for
+    /// quorum or with resources, the terms of [`PeerChange`] apply too, and a peer's address can't
+    /// be changed.
     ///
     /// Start the new node before or after this call, with all peers in its list. It only gets its
     /// vote once it runs, so a wrong address can't cost the cluster its majority. If the node is
@@ -214,14 +219,14 @@ impl ReplicatedNode {
             .await
     }
 
-    /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer. When this call returns, the removed
-    /// node may be stopped.
+    /// Removes a peer, which may be running or gone for good. Nothing happens if `id` isn't a peer.
+    /// When this call returns, the removed node may be stopped.
     ///
     /// The call waits until the remaining voters have every replica that this node has declared.
     ///
-    /// If the node keeps running, it has no vote and owns nothing, but it still receives all replicated state. [Change the
-    /// key](ReplicatedNode::change_key) to lock it out. With a rule for quorum or with resources,
-    /// the node ends instead.
+    /// If the node keeps running, it has no vote and owns nothing, but it still receives all
+    /// replicated state. [Change the key](ReplicatedNode::change_key) to lock it out. With a rule
+    /// for quorum or with resources, the node ends instead.
     ///
     /// If the future is dropped or times out, the peer is removed completely or not at all, and
     /// never after a later change of the peers. The call may be repeated.
@@ -357,7 +362,8 @@ impl ReplicatedNode {
         self.remove_peer(old).await
     }
 
-    /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or removed the voter `id`.
+    /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or
+    /// removed the voter `id`.
     async fn await_change(
         &self,
         id: NodeId,
@@ -405,12 +411,14 @@ impl ReplicatedNode {
         Ok(())
     }
 
-    /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any order. The nodes only switch to the new key,
-    /// and refuse the old key, when all voters and all other members have the new key.
-    /// [`Peers::other_keys`] lists the nodes that are still missing.
+    /// Makes this node accept a new [key](crate::Builder::key). Call it on every node, in any
+    /// order. The nodes only switch to the new key, and refuse the old key, when all voters and all
+    /// other members have the new key. [`Peers::other_keys`] lists the nodes that are still
+    /// missing.
     ///
-    /// Until then, a later call replaces an earlier call, and a call with the old key rolls the change back. If the node may restart before
-    /// the change is complete, pass the old key to [`Builder::previous_key`](crate::Builder::previous_key).
+    /// Until then, a later call replaces an earlier call, and a call with the old key rolls the
+    /// change back. If the node may restart before the change is complete, pass the old key to
+    /// [`Builder::previous_key`](crate::Builder::previous_key).
     ///
     /// If the future is dropped, the node accepts the key completely or not at all.
     ///
@@ -421,7 +429,8 @@ impl ReplicatedNode {
         let key = Secret::new(secret.as_ref()).credentials(&self.cluster.name);
         let key = key.map_err(|_| KeyError::TooShort(secret.as_ref().len()))?;
         let (reply, answer) = oneshot::channel();
-        // If the peer directory's task has ended, the reply channel is closed too, which is reported below.
+        // If the peer directory's task has ended, the reply channel is closed too, which is
+        // reported below.
         let _ = self.cluster.key_changes.send((key, reply)).await;
         answer.await.map_err(|_| self.cluster.ended().into())
     }

@@ -1,7 +1,8 @@
-//! Publishes the coordinator's outputs to the program: the cluster's members, and the leaderships and shards that this node owns.
+//! Publishes the coordinator's outputs to the program: the cluster's members, and the leaderships
+//! and shards that this node owns.
 //!
-//! The [`Publisher`] runs in the event loop, and writes to `watch` channels that the program's handles read. It also logs these changes and
-//! updates the metrics.
+//! The [`Publisher`] runs in the event loop, and writes to `watch` channels that the program's
+//! handles read. It also logs these changes and updates the metrics.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,9 +43,11 @@ pub(crate) struct Publisher {
     node: mpsc::UnboundedSender<CoordinationRequest>,
     /// The fingerprint of this node's newest key.
     key: u32,
-    /// The processes whose own list of peers was already compared with the agreed list, each with whether its node was a peer at the time.
+    /// The processes whose own list of peers was already compared with the agreed list, each with
+    /// whether its node was a peer at the time.
     compared: BTreeSet<(u64, bool)>,
-    /// A copy of the ownerships with the changes of this turn, if there are any. It is published at the end of the turn.
+    /// A copy of the ownerships with the changes of this turn, if there are any. It is published at
+    /// the end of the turn.
     changed_ownerships: Option<Ownerships>,
     /// True while the node has quorum with at most half of the voters.
     has_only_quorum: bool,
@@ -140,8 +143,8 @@ impl Publisher {
                 let (ownership, node) = (self.ownerships_mut()[&token].clone(), self.node.clone());
                 ownership.phase.send_replace(Phase::Recalled);
                 host::spawn(async move {
-                    // The item is released when the program has dropped all its guards. If the program never does, the core takes the item
-                    // away after the grace period.
+                    // The item is released when the program has dropped all its guards. If the
+                    // program never does, the core takes the item away after the grace period.
                     ownership.phase.closed().await;
                     let _ = node.send(ClusterInput::Release(token).into());
                 });
@@ -186,8 +189,8 @@ impl Publisher {
         }
     }
 
-    /// Ends a turn of the event loop. New ownerships are only published now, so that the program never sees one before the lease that
-    /// covers it.
+    /// Ends a turn of the event loop. New ownerships are only published now, so that the program
+    /// never sees one before the lease that covers it.
     pub(crate) fn flush(&mut self, node: &ringwright_node::unstable::Stack) {
         if let Some(ownerships) = self.changed_ownerships.take() {
             let count = u32::try_from(ownerships.len()).unwrap_or(u32::MAX);
@@ -229,7 +232,8 @@ impl Publisher {
         }
     }
 
-    /// Logs each process that was started with a list of peers other than the agreed list, or whose node isn't a peer.
+    /// Logs each process that was started with a list of peers other than the agreed list, or whose
+    /// node isn't a peer.
     fn compare_lists(&mut self, registry: &Registry) {
         let peers: BTreeSet<u32> = registry.peers().keys().copied().collect();
         let before = std::mem::take(&mut self.compared);

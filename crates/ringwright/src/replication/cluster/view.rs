@@ -11,12 +11,12 @@ use ringwright_totem::NodeId;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Peers {
-    /// True if a majority of the voters is present and has agreed on the cluster's state. Leaders, shards and replicas need a majority,
-    /// whatever the rules for quorum are. The value stays as it is while the membership is
-    /// changing.
+    /// True if a majority of the voters is present and has agreed on the cluster's state. Leaders,
+    /// shards and replicas need a majority, whatever the rules for quorum are. The value stays as
+    /// it is while the membership is changing.
     pub has_majority: bool,
-    /// The nodes that are connected to this node, including this node, each with its [data](crate::Builder::data). A node's data is empty
-    /// until a majority has stored it.
+    /// The nodes that are connected to this node, including this node, each with its
+    /// [data](crate::Builder::data). A node's data is empty until a majority has stored it.
     pub present: BTreeMap<NodeId, Vec<u8>>,
     /// The agreed peers, with their addresses. It is empty until this node has been quorate once.
     pub addresses: BTreeMap<NodeId, String>,

@@ -16,7 +16,8 @@ use super::state::DynMachine;
 /// The offset of the state, after the file's header.
 const STATE: u64 = MANIFEST_LEN as u64;
 
-/// Copies a snapshot into a backup file. The file only gets its final name once it is complete and has been verified.
+/// Copies a snapshot into a backup file. The file only gets its final name once it is complete and
+/// has been verified.
 pub(super) fn write(path: &Path, snapshot: &Slot, manifest: &Manifest) -> io::Result<()> {
     // Two backups to one path may be written at the same time.
     let (partial, id) = (

@@ -1,6 +1,8 @@
-//! Tracks the calls of [`Replica::apply`](super::Replica::apply) on this node that are waiting for their reply.
+//! Tracks the calls of [`Replica::apply`](super::Replica::apply) on this node that are waiting for
+//! their reply.
 //!
-//! The event loop registers each caller under its command's number, and the task that applies the command sends the reply.
+//! The event loop registers each caller under its command's number, and the task that applies the
+//! command sends the reply.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,14 +20,16 @@ pub(super) type Reply<T> = oneshot::Sender<Result<T, ApplyError>>;
 pub(crate) struct Caller {
     /// The channel for the encoded reply; `None` once the caller was told of a timeout.
     pub(super) reply: Option<Reply<Vec<u8>>>,
-    /// The command's share of the limit on commands in flight. It is released when the command is applied or withdrawn.
+    /// The command's share of the limit on commands in flight. It is released when the command is
+    /// applied or withdrawn.
     #[expect(dead_code, reason = "dropping it releases the permit")]
     pub(super) permit: OwnedSemaphorePermit,
 }
 
 /// The waiting callers, in ascending order of their commands' numbers.
 ///
-/// The node's thread adds them. The task that owns the state answers them directly, which saves a round trip through the node's thread.
+/// The node's thread adds them. The task that owns the state answers them directly, which saves a
+/// round trip through the node's thread.
 #[derive(Clone, Default)]
 pub(super) struct Callers(Arc<Mutex<VecDeque<(u64, Caller)>>>);
 
@@ -34,7 +38,8 @@ impl Callers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds the callers of consecutive commands. `last` is the number of the last of these commands.
+    /// Adds the callers of consecutive commands. `last` is the number of the last of these
+    /// commands.
     pub(super) fn add(&self, last: u64, callers: Vec<Caller>) {
         let first = last + 1 - callers.len() as u64;
         self.lock().extend((first..).zip(callers));
@@ -61,7 +66,8 @@ impl Callers {
         }
     }
 
-    /// Tells a command's caller that the timeout has passed. `is_withdrawn` is true if the command will certainly never be applied.
+    /// Tells a command's caller that the timeout has passed. `is_withdrawn` is true if the command
+    /// will certainly never be applied.
     pub(super) fn expire(&self, number: u64, is_withdrawn: bool, waiting: Waiting) {
         let mut callers = self.lock();
         let Some(at) = find(&callers, number) else {

@@ -1,5 +1,5 @@
-//! The stream of a replica's changes. The task that owns the state appends each applied command to a bounded [`History`], from which every
-//! reader takes the changes at its own pace.
+//! The stream of a replica's changes. The task that owns the state appends each applied command to
+//! a bounded [`History`], from which every reader takes the changes at its own pace.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -19,8 +19,8 @@ const OVERHEAD_BYTES: usize = 80;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change<Command, Reply> {
-    /// The command's place among all commands, from 1. Indices are consecutive, except that a skipped command is left out, and that
-    /// they jump with each [epoch](super::Status::epoch).
+    /// The command's place among all commands, from 1. Indices are consecutive, except that a
+    /// skipped command is left out, and that they jump with each [epoch](super::Status::epoch).
     pub index: u64,
     /// The command's [agreed time](super::StateMachine::set_time).
     pub time: Duration,
@@ -91,7 +91,8 @@ impl History {
         self.last
     }
 
-    /// Appends the changes of a batch that ends with the index `last`, in this epoch. Returns true if readers have news.
+    /// Appends the changes of a batch that ends with the index `last`, in this epoch. Returns true
+    /// if readers have news.
     pub(super) fn extend(&mut self, changes: Vec<EncodedChange>, last: u64, epoch: u64) -> bool {
         let has_news = !changes.is_empty() || epoch > self.epoch;
         // A state that has gone back to its snapshot passes through earlier epochs again.
@@ -112,8 +113,9 @@ impl History {
 
     /// Follows the replacement of the state by a snapshot whose last command has this index.
     pub(super) fn on_loaded(&mut self, index: u64) {
-        // After a panic, the state goes back and applies the same commands again, so the earlier changes stay true. A snapshot from
-        // another node instead skips changes that this node has never applied.
+        // After a panic, the state goes back and applies the same commands again, so the earlier
+        // changes stay true. A snapshot from another node instead skips changes that this node has
+        // never applied.
         if !(self.after..=self.last).contains(&index) {
             self.after = index;
             self.changes.clear();
@@ -123,7 +125,8 @@ impl History {
         self.bytes = self.changes.iter().map(EncodedChange::size).sum();
     }
 
-    /// Forgets all changes and ends all readers, because the cluster has gone on without some of these changes.
+    /// Forgets all changes and ends all readers, because the cluster has gone on without some of
+    /// these changes.
     pub(super) fn discard(&mut self) {
         // No index is available until the next snapshot is loaded.
         (self.after, self.bytes) = (u64::MAX, 0);
@@ -131,7 +134,8 @@ impl History {
         (self.generation, self.epoch) = (self.generation + 1, 0);
     }
 
-    /// Returns the first change after an index, for a reader of this generation; `None` if there is no such change yet.
+    /// Returns the first change after an index, for a reader of this generation; `None` if there is
+    /// no such change yet.
     fn next(&self, after: u64, generation: u64) -> Result<Option<EncodedChange>, ChangesError> {
         if after < self.epoch {
             return Err(ChangesError::NewEpoch(self.epoch));
@@ -175,14 +179,14 @@ impl<S: Machine> Changes<S> {
         }
     }
 
-    /// Waits until this node has applied the next command, and returns it with its reply. A node that is cut off applies no commands, so
-    /// the call then waits without an error. Cancel safe.
+    /// Waits until this node has applied the next command, and returns it with its reply. A node
+    /// that is cut off applies no commands, so the call then waits without an error. Cancel safe.
     ///
     /// # Errors
     ///
-    /// [`ChangesError::Behind`] if this node doesn't have the next change: the reader was too slow, or the node has restarted or caught up
-    /// from a snapshot. [`ChangesError::NewEpoch`] after a restore or a recovery.
-    /// [`ChangesError::Ended`] once the replica has ended.
+    /// [`ChangesError::Behind`] if this node doesn't have the next change: the reader was too slow,
+    /// or the node has restarted or caught up from a snapshot. [`ChangesError::NewEpoch`] after a
+    /// restore or a recovery. [`ChangesError::Ended`] once the replica has ended.
     pub async fn next(&mut self) -> Result<Change<S::Command, S::Reply>, ChangesError> {
         // A reader that always finds a change must still let the other tasks of its thread run.
         tokio::task::coop::consume_budget().await;

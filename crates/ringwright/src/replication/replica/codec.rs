@@ -1,6 +1,7 @@
 //! Encodes and decodes a program's commands and states with postcard.
 //!
-//! States are written and read as streams, so that a large state never has to be in memory a second time as bytes.
+//! States are written and read as streams, so that a large state never has to be in memory a second
+//! time as bytes.
 
 use std::cell::OnceCell;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
@@ -11,7 +12,8 @@ use serde::de::DeserializeOwned;
 
 use super::snapshots::BUFFER;
 
-/// Encodes a value. Returns `None` unless the result can also be decoded, which some of serde's attributes prevent.
+/// Encodes a value. Returns `None` unless the result can also be decoded, which some of serde's
+/// attributes prevent.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Option<Vec<u8>> {
     let bytes = postcard::to_extend(value, Vec::with_capacity(120)).ok()?;
     matches!(postcard::take_from_bytes::<T>(&bytes), Ok((_, []))).then_some(bytes)
@@ -21,7 +23,8 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
     io::Error::new(io::ErrorKind::InvalidData, error)
 }
 
-/// A postcard output that writes to `W`. It saves the I/O error in its second field, because postcard's own error type can't carry one.
+/// A postcard output that writes to `W`. It saves the I/O error in its second field, because
+/// postcard's own error type can't carry one.
 struct Sink<'a, W>(W, &'a mut Option<io::Error>);
 
 impl<W: Write> ser_flavors::Flavor for Sink<'_, W> {
@@ -59,7 +62,8 @@ struct Source<'de> {
     reader: BufReader<&'de mut dyn Read>,
     /// Holds the last string or byte array that was read.
     scratch: Vec<u8>,
-    /// Holds the rest of the stream, once a type has asked to borrow from its input, which needs the input in memory.
+    /// Holds the rest of the stream, once a type has asked to borrow from its input, which needs
+    /// the input in memory.
     whole: &'de OnceCell<Vec<u8>>,
     /// The unread part of `whole`; `None` while the stream is read directly.
     rest: Option<&'de [u8]>,
@@ -104,7 +108,8 @@ impl<'de> de_flavors::Flavor<'de> for Source<'de> {
             self.reader.consume(count);
             return Ok(&self.scratch);
         }
-        // If the data has another type than expected, `count` may be any number. So no memory is reserved in advance.
+        // If the data has another type than expected, `count` may be any number. So no memory is
+        // reserved in advance.
         match (&mut self.reader)
             .take(count as u64)
             .read_to_end(&mut self.scratch)

@@ -1,7 +1,8 @@
 //! Computes the digest of a state or a command, which is the same for equal values on all nodes.
 //!
-//! A hash of the encoded bytes wouldn't do, because equal hash tables are encoded in different orders. So order counts everywhere except
-//! among the entries of a map, a hash set or a heap. Digests are stored and sent, so the algorithm is a part of the format.
+//! A hash of the encoded bytes wouldn't do, because equal hash tables are encoded in different
+//! orders. So order counts everywhere except among the entries of a map, a hash set or a heap.
+//! Digests are stored and sent, so the algorithm is a part of the format.
 
 use std::io::{self, Write};
 

@@ -45,8 +45,9 @@ pub enum OpenError {
     /// Another process, or another replica in this process, has locked this file.
     #[error("{} is locked: the replica already runs, probably in another process", .0.display())]
     Locked(PathBuf),
-    /// This directory or file can't be read or written. The kind is [`io::ErrorKind::Unsupported`] if another release of ringwright has
-    /// written the replica's files, which are then left as they are.
+    /// This directory or file can't be read or written. The kind is [`io::ErrorKind::Unsupported`]
+    /// if another release of ringwright has written the replica's files, which are then left as
+    /// they are.
     #[error("{shown}: {1}", shown = .0.display())]
     Store(PathBuf, io::Error),
     /// The stored state can't be loaded as this type.
@@ -80,11 +81,12 @@ impl OpenError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ApplyError {
-    /// No majority of the voters was available in time. The command was not applied, and never will be.
+    /// No majority of the voters was available in time. The command was not applied, and never will
+    /// be.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
-    /// Commands arrive faster than the replica can store or apply them, so this command was refused at once. It was not applied, and never
-    /// will be. Try again after a pause.
+    /// Commands arrive faster than the replica can store or apply them, so this command was refused
+    /// at once. It was not applied, and never will be. Try again after a pause.
     #[error("the replica is overloaded: nothing was changed")]
     Overloaded,
     /// The reply timed out. The command may have been applied, or may be later.
@@ -93,17 +95,19 @@ pub enum ApplyError {
     /// `apply` has panicked, and an operator has had the command [skipped](super::Recovery::skip).
     #[error("the command has panicked, and was skipped")]
     Panicked,
-    /// The lease guard that the command was sent with is no longer valid. The command was not applied, and never will be.
+    /// The lease guard that the command was sent with is no longer valid. The command was not
+    /// applied, and never will be.
     #[error("this node is no longer the leader or owner: nothing was changed")]
     Deposed,
-    /// The request id is too old, or is newer than any id that this replica can have made. This call has changed nothing, but an
-    /// earlier call with the same id may have been applied.
+    /// The request id is too old, or is newer than any id that this replica can have made. This
+    /// call has changed nothing, but an earlier call with the same id may have been applied.
     #[error("the request id is too old, or invalid: an earlier attempt may have been applied")]
     RequestExpired,
     /// Another command has used this request id. This command was not applied.
     #[error("the request id was used for another command: nothing was changed")]
     RequestReused,
-    /// The command was applied by an earlier call with this request id, but this node no longer has the reply.
+    /// The command was applied by an earlier call with this request id, but this node no longer has
+    /// the reply.
     #[error("the command was applied by an earlier attempt, but its reply is forgotten")]
     ReplyForgotten,
     /// The command can't be encoded and decoded again: see [`StateMachine`](super::StateMachine).
@@ -192,13 +196,15 @@ pub enum ChangesError {
         /// This node has all changes after this index.
         available_after: u64,
     },
-    /// The replica was restored or forced to go on since the reader's index, so changes that the reader has had may be undone. Discard what
-    /// was derived from them, and read the state again. The number is the new [epoch](super::Status::epoch).
+    /// The replica was restored or forced to go on since the reader's index, so changes that the
+    /// reader has had may be undone. Discard what was derived from them, and read the state again.
+    /// The number is the new [epoch](super::Status::epoch).
     #[error(
         "the replica was restored or forced, and may have undone changes: read the state again (its epoch is now {0})"
     )]
     NewEpoch(u64),
-    /// The reply to the command with this index can't be encoded and decoded again. The next call returns the next change.
+    /// The reply to the command with this index can't be encoded and decoded again. The next call
+    /// returns the next change.
     #[error("the reply to command {0} cannot be encoded and decoded again")]
     UnencodableReply(u64),
     /// The replica has ended, and the reader has had all changes.

@@ -1,5 +1,5 @@
-//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state. It starts the replica, and sends the program's
-//! requests to the node's event loop.
+//! The part of a [`Replica`](super::Replica) that doesn't depend on the type of its state. It
+//! starts the replica, and sends the program's requests to the node's event loop.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Deref;
@@ -29,8 +29,8 @@ use super::worker::Worker;
 use crate::replication::ReplicatedNode;
 use crate::replication::coordination::Request as CoordinationRequest;
 
-/// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits beyond that. A command counts as at
-/// least 1 KiB, so at most 4,096 commands are in flight.
+/// Backpressure: at most 4 MiB of a process's commands are uncommitted at a time, and `apply` waits
+/// beyond that. A command counts as at least 1 KiB, so at most 4,096 commands are in flight.
 const IN_FLIGHT_KIB_MAX: u32 = 4096;
 
 /// A replica whose files are open, but that hasn't been started on a node yet.
@@ -117,7 +117,8 @@ impl PreparedReplica {
             }),
         );
         let (reply, answer) = oneshot::channel();
-        // If this future is dropped from here on, the handle is dropped too, which closes the replica.
+        // If this future is dropped from here on, the handle is dropped too, which closes the
+        // replica.
         node.coordinate(CoordinationRequest::Open(id, hosted, input, reply));
         match answer.await {
             Ok(opened) => opened.map_err(|why| OpenError::of_node(RequestError::Rejected(why)))?,
@@ -234,7 +235,8 @@ pub(crate) struct Handle {
     node: Option<ReplicatedNode>,
     /// The permits for commands in flight, one for each KiB of [`IN_FLIGHT_KIB_MAX`].
     in_flight: Arc<Semaphore>,
-    /// When each command that waits for a permit began to wait, oldest first. A command that has stopped waiting has dropped its time.
+    /// When each command that waits for a permit began to wait, oldest first. A command that has
+    /// stopped waiting has dropped its time.
     waiting: Mutex<VecDeque<Weak<Instant>>>,
     /// The timeout of commands and reads.
     timeout: Duration,
@@ -298,7 +300,8 @@ impl Handle {
         })
     }
 
-    /// Notes that a command waits for a permit. Returns false instead if an earlier command has waited for a tenth of the timeout.
+    /// Notes that a command waits for a permit. Returns false instead if an earlier command has
+    /// waited for a tenth of the timeout.
     fn join_queue(&self, since: &Arc<Instant>) -> bool {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
         while waiting.pop_front_if(|it| it.strong_count() == 0).is_some() {}
@@ -314,7 +317,8 @@ impl Handle {
     async fn wait_for_permit(&self, share: u32) -> Result<OwnedSemaphorePermit, ApplyError> {
         let since = Arc::new(Instant::now());
         if !self.join_queue(&since) {
-            // A caller that tries again at once must not keep its thread from the commands that are under way.
+            // A caller that tries again at once must not keep its thread from the commands that are
+            // under way.
             sleep(Duration::from_millis(1)).await;
             return Err(ApplyError::Overloaded);
         }

@@ -1,7 +1,8 @@
 //! The part of a replica that runs on the node's thread.
 //!
-//! [`HostedReplica`] passes the callers' requests to the sans-IO node, and carries out its outputs: log records go to `jobs`, and committed
-//! commands go to the `worker` that owns the program's state.
+//! [`HostedReplica`] passes the callers' requests to the sans-IO node, and carries out its outputs:
+//! log records go to `jobs`, and committed commands go to the `worker` that owns the program's
+//! state.
 
 use std::collections::VecDeque;
 use std::mem::take;
@@ -50,7 +51,8 @@ enum Call {
     Operator(OperatorReply),
 }
 
-/// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to the sans-IO node in one input.
+/// The requests that arrived in one turn of the event loop. Requests of the same kind are passed to
+/// the sans-IO node in one input.
 #[derive(Default)]
 struct GatheredRequests {
     /// The encoded commands. A command with a guard or a request id comes with the condition under
@@ -98,7 +100,8 @@ pub(crate) struct HostedReplica {
     description: Description,
     /// The version of the state that was in force when that was last logged.
     version: Option<u32>,
-    /// The queue of the task that owns the program's state; `None` for the registry, whose state the sans-IO node keeps.
+    /// The queue of the task that owns the program's state; `None` for the registry, whose state
+    /// the sans-IO node keeps.
     worker: Option<mpsc::UnboundedSender<Work>>,
     /// Makes and loads the registry's snapshots.
     thread: SnapshotJobs,
@@ -110,7 +113,8 @@ pub(crate) struct HostedReplica {
     calls: VecMap<u64, Call>,
     /// The number of the last call.
     last_call: u64,
-    /// What the replica is waiting for. It is computed at most once in each turn of the event loop, when a call times out.
+    /// What the replica is waiting for. It is computed at most once in each turn of the event loop,
+    /// when a call times out.
     waiting: Option<Waiting>,
     /// True once the replica has been ready for commands.
     has_served: bool,
@@ -128,7 +132,8 @@ pub(crate) struct HostedReplica {
 
 impl Drop for HostedReplica {
     fn drop(&mut self) {
-        // The reason is set first, because callers ask for it as soon as their reply channels are closed.
+        // The reason is set first, because callers ask for it as soon as their reply channels are
+        // closed.
         self.ends.end.get_or_init(Ended::with_node);
         self.callers.clear();
     }
@@ -171,8 +176,8 @@ impl HostedReplica {
         self.last_call
     }
 
-    /// Handles a message, and queues the inputs that follow from it. Returns `Break` if the replica has to end, with the reason unless the
-    /// program has cancelled the opening.
+    /// Handles a message, and queues the inputs that follow from it. Returns `Break` if the replica
+    /// has to end, with the reason unless the program has cancelled the opening.
     pub(crate) fn on_message(
         &mut self,
         message: Message,
@@ -244,8 +249,8 @@ impl HostedReplica {
         Continue(())
     }
 
-    /// Queues the inputs for the requests of this turn. After the input with the commands has been fed, the caller must call
-    /// [`Self::on_commands_issued`].
+    /// Queues the inputs for the requests of this turn. After the input with the commands has been
+    /// fed, the caller must call [`Self::on_commands_issued`].
     pub(crate) fn pass_requests(&mut self, inputs: &mut VecDeque<Input>) {
         let id = self.mailbox.id;
         let GatheredRequests {
@@ -269,7 +274,8 @@ impl HostedReplica {
         }
     }
 
-    /// Registers this turn's callers, now that the sans-IO node has numbered their commands. `last` is the number of the last command.
+    /// Registers this turn's callers, now that the sans-IO node has numbered their commands. `last`
+    /// is the number of the last command.
     pub(crate) fn on_commands_issued(&mut self, last: u64) {
         self.callers.add(last, take(&mut self.gathered.callers));
     }
@@ -286,7 +292,8 @@ impl HostedReplica {
         let _ = self.worker.as_ref().map(|worker| worker.send(work));
     }
 
-    /// Carries out an output of the replication protocol. Returns `Break` if the replica has to end.
+    /// Carries out an output of the replication protocol. Returns `Break` if the replica has to
+    /// end.
     pub(crate) fn on_output(&mut self, output: Output) -> ControlFlow<Option<Ended>> {
         match output {
             Output::Save { id, record } => self.files.save(id, record),
@@ -324,7 +331,8 @@ impl HostedReplica {
             Output::Failed(command, _) if self.has_unknown_command || self.worker.is_none() => {
                 return Break(Some(Ended::UnknownCommand(command)));
             }
-            // Another node's snapshot would overwrite the store, which may be the only place that has the lost commands.
+            // Another node's snapshot would overwrite the store, which may be the only place that
+            // has the lost commands.
             Output::Diverged if self.description.has_own_store => {
                 return Break(Some(Ended::Diverged));
             }
@@ -347,7 +355,8 @@ impl HostedReplica {
         Continue(())
     }
 
-    /// Logs a failed command, a command that had different effects on two nodes, or a node of another cluster.
+    /// Logs a failed command, a command that had different effects on two nodes, or a node of
+    /// another cluster.
     fn log_problem(&self, output: &Output) {
         let name = &self.name;
         match output {
@@ -470,7 +479,8 @@ impl HostedReplica {
         });
     }
 
-    /// Handles a report of the coordinator about this replica: a change of its availability, a timeout, or the end of a call.
+    /// Handles a report of the coordinator about this replica: a change of its availability, a
+    /// timeout, or the end of a call.
     pub(crate) fn on_report(&mut self, report: Report, core: &Coordinator) {
         match report {
             Report::Serves(true) => {
@@ -512,7 +522,8 @@ impl HostedReplica {
         core: &Coordinator,
     ) {
         self.fail_impossible_backups(core);
-        // Fencing tokens normally follow the time of day, but an earlier restore may have raised them beyond it.
+        // Fencing tokens normally follow the time of day, but an earlier restore may have raised
+        // them beyond it.
         let now = u64::try_from(host::since_1970().as_micros()).unwrap_or(0);
         let token = core.view().map_or(0, |view| view.registry.last_token());
         let history = |id| core.replica(id)?.history();
@@ -573,7 +584,8 @@ impl HostedReplica {
         }
     }
 
-    /// Ends a turn in which all outputs were carried out: starts to write the log, and notifies the watchers of newly applied commands.
+    /// Ends a turn in which all outputs were carried out: starts to write the log, and notifies the
+    /// watchers of newly applied commands.
     pub(crate) fn flush(&mut self, core: &Coordinator, inputs: &mut VecDeque<Input>) {
         let id = self.mailbox.id;
         self.waiting = None;
@@ -621,7 +633,8 @@ impl HostedReplica {
         self.ends.end.get_or_init(|| why.clone());
     }
 
-    /// Ends the replica. If it was excluded permanently, this first writes a marker file, which keeps the log from being opened again.
+    /// Ends the replica. If it was excluded permanently, this first writes a marker file, which
+    /// keeps the log from being opened again.
     pub(crate) async fn record_end(self: Box<Self>, why: Ended) {
         if let Some(path) = self.description.path.clone() {
             // A failure is harmless: the other nodes then refuse the log again after a restart.

@@ -1,5 +1,5 @@
-//! Does a replica's disk work on other threads, so that the node's event loop never waits for a disk: writing the log, and making, sending,
-//! receiving and loading snapshots and backups.
+//! Does a replica's disk work on other threads, so that the node's event loop never waits for a
+//! disk: writing the log, and making, sending, receiving and loading snapshots and backups.
 //!
 //! Each job reports its result to the replica as a [`JobResult`] message.
 
@@ -25,8 +25,8 @@ use super::state::{DynMachine, Job};
 use super::threads::{FileJob, Threads};
 use crate::error::Ended;
 
-/// If a state's last snapshot had at most this many bytes, the state itself is encoded for the next snapshot. That is faster than
-/// rebuilding a copy of it from the last snapshot and the log.
+/// If a state's last snapshot had at most this many bytes, the state itself is encoded for the next
+/// snapshot. That is faster than rebuilding a copy of it from the last snapshot and the log.
 const SMALL_STATE_BYTES: u64 = 1 << 20;
 /// Time between attempts to store the log after an error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -35,23 +35,24 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Snapshot {
     /// The commands between the last snapshot and the new snapshot; `None` for the registry.
     compaction: Option<Compaction>,
-    /// The last snapshot, if the state is so large that the new snapshot is made from it instead of from the state.
+    /// The last snapshot, if the state is so large that the new snapshot is made from it instead of
+    /// from the state.
     last: Option<(Id, Arc<Slot>)>,
     /// The writer for the new file, if the snapshot needs a file.
     writer: io::Result<Option<Writer>>,
 }
 
 impl Snapshot {
-    /// Does the part of the work that needs the state, and returns a job for the rest. `stored` is the number of commands that the state's
-    /// own store had when it was opened.
+    /// Does the part of the work that needs the state, and returns a job for the rest. `stored` is
+    /// the number of commands that the state's own store had when it was opened.
     pub(super) fn begin(self, state: &mut dyn DynMachine, stored: u64) -> FileJob {
         let Self {
             compaction,
             last,
             writer,
         } = self;
-        // After a restart, the state's own store is ahead of the log until the entries are committed again. A snapshot would then have the
-        // wrong index.
+        // After a restart, the state's own store is ahead of the log until the entries are
+        // committed again. A snapshot would then have the wrong index.
         if compaction.as_ref().is_some_and(|it| stored > it.commands) {
             return Box::new(|| {
                 Some(JobResult::Compacted(
@@ -142,7 +143,8 @@ impl Comparison {
     }
 }
 
-/// Keeps a log and its snapshots under unused names with this reason, before they are replaced. Returns the log's new name.
+/// Keeps a log and its snapshots under unused names with this reason, before they are replaced.
+/// Returns the log's new name.
 pub(super) fn rescue(log: &Path, snapshots: &[Arc<Slot>], reason: &str) -> io::Result<PathBuf> {
     for path in snapshots.iter().filter_map(|slot| slot.path()) {
         files::rescue(path, reason)?;
@@ -152,7 +154,8 @@ pub(super) fn rescue(log: &Path, snapshots: &[Arc<Slot>], reason: &str) -> io::R
 
 /// Replaces a state by a verified snapshot whose last command has the index `commands`.
 ///
-/// A store that has later commands may be the only place that has them, so its content is first written to a file beside the snapshot.
+/// A store that has later commands may be the only place that has them, so its content is first
+/// written to a file beside the snapshot.
 pub(super) fn replace_state(
     state: &mut dyn DynMachine,
     slot: &Slot,
@@ -195,7 +198,8 @@ pub(super) struct SnapshotLoad {
 }
 
 impl SnapshotLoad {
-    /// Replaces the state. Returns the number of commands in the state's own store; `None` if the snapshot is damaged or gone.
+    /// Replaces the state. Returns the number of commands in the state's own store; `None` if the
+    /// snapshot is damaged or gone.
     pub(super) fn run(self, state: &mut dyn DynMachine) -> Result<Option<u64>, Ended> {
         let Self { id, commands, slot } = self;
         let loaded = slot.filter(|slot| slot.holds(id, 0)).map(|slot| {
@@ -235,7 +239,8 @@ pub(super) struct Files {
     snapshots: Snapshots,
     /// The snapshot that is being fetched from another node, while no job is writing to it.
     download: Option<Writer>,
-    /// True if the next snapshot must be made from the state itself, because making it from the last snapshot has failed.
+    /// True if the next snapshot must be made from the state itself, because making it from the
+    /// last snapshot has failed.
     must_encode_state: bool,
     /// The last error of making a snapshot. The same error isn't logged again.
     failure: String,
@@ -244,7 +249,8 @@ pub(super) struct Files {
 }
 
 impl Files {
-    /// Creates the file handling for a replica. `first` is a record that has to be written before the replica's own records.
+    /// Creates the file handling for a replica. `first` is a record that has to be written before
+    /// the replica's own records.
     pub(super) fn new(
         name: String,
         mailbox: Mailbox,
@@ -301,7 +307,8 @@ impl Files {
         }
     }
 
-    /// Returns the last snapshot, if the state is so large that work on it should use a copy that is built from that snapshot.
+    /// Returns the last snapshot, if the state is so large that work on it should use a copy that
+    /// is built from that snapshot.
     fn source_of_copy(&self, compaction: &Compaction) -> Option<(Id, Arc<Slot>)> {
         let id = compaction
             .from
@@ -337,8 +344,8 @@ impl Files {
     pub(super) fn read_part(&mut self, part: Part) {
         if let Some(slot) = self.snapshots.get(part.file) {
             let (id, whole) = (part.file, slot.clone());
-            // The whole snapshot is verified when its last part is read. The other node would only notice damage at the end, and would then
-            // ask for the same snapshot again.
+            // The whole snapshot is verified when its last part is read. The other node would only
+            // notice damage at the end, and would then ask for the same snapshot again.
             if part.offset + part.len as u64 == id.len {
                 self.spawn(move || JobResult::Checked(id, whole.holds(id, 0)));
             }
@@ -350,7 +357,8 @@ impl Files {
         }
     }
 
-    /// Writes a part of a snapshot that this node is fetching, and verifies the checksum after the last part.
+    /// Writes a part of a snapshot that this node is fetching, and verifies the checksum after the
+    /// last part.
     pub(super) fn write_part(&mut self, id: Id, offset: u64, bytes: Bytes) {
         let begun = self.download.take().filter(|_| offset > 0);
         let writer = begun.map_or_else(|| self.snapshots.writer(), Ok);
@@ -424,8 +432,8 @@ impl Files {
         }
     }
 
-    /// Starts to write the queued records, and to delete the snapshots that the replica no longer needs. For a replica in memory, it
-    /// returns the input that confirms the records at once.
+    /// Starts to write the queued records, and to delete the snapshots that the replica no longer
+    /// needs. For a replica in memory, it returns the input that confirms the records at once.
     pub(super) fn flush(&mut self, replica: &Replica) -> Option<ReplicaInput> {
         self.archive.take_if(|_| !replica.has_archive());
         while let Some((number, slot)) = self

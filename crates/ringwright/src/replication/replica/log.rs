@@ -1,9 +1,10 @@
 //! Writes a replica's log to its file, and reads it back. [`log_file`] describes the bytes.
 //!
-//! A log that was restored from an older copy may have forgotten what it has acknowledged, so it must not vote. A copy in a new file shows
-//! by the file's identity, which each batch records. A copy over the old files shows by the *tripwire*: a file beside the log that has a
-//! modification time far in the past, and that the replica never writes again. The log's own modification time proves nothing, because
-//! failed writes and stepped clocks move it too.
+//! A log that was restored from an older copy may have forgotten what it has acknowledged, so it
+//! must not vote. A copy in a new file shows by the file's identity, which each batch records. A
+//! copy over the old files shows by the *tripwire*: a file beside the log that has a modification
+//! time far in the past, and that the replica never writes again. The log's own modification time
+//! proves nothing, because failed writes and stepped clocks move it too.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,8 @@ use super::error::unreadable;
 
 /// The modification time of a tripwire, in September 2001.
 const TRIPWIRE_TIME: Duration = Duration::from_secs(1_000_000_000);
-/// A tripwire whose time is later by this much was overwritten. Some file systems round times, or shift them with the time zone.
+/// A tripwire whose time is later by this much was overwritten. Some file systems round times, or
+/// shift them with the time zone.
 const TRIPWIRE_SLACK: Duration = Duration::from_hours(48);
 /// The extension of a tripwire.
 pub(super) const TRIPWIRE: &str = "tripwire";
@@ -36,8 +38,9 @@ pub(crate) struct LogFile {
     len: u64,
     /// The length of the file, in bytes.
     end: u64,
-    /// A batch whose write has failed, and the number of its records. The next attempt writes exactly the same bytes, because a mixture of
-    /// two different batches after a power failure would look like damage.
+    /// A batch whose write has failed, and the number of its records. The next attempt writes
+    /// exactly the same bytes, because a mixture of two different batches after a power failure
+    /// would look like damage.
     unsynced: Option<(Vec<u8>, usize)>,
     /// True while the tripwire shows that the files were overwritten.
     is_overwritten: bool,
@@ -94,8 +97,8 @@ impl LogFile {
         if this.is_overwritten {
             content.trust = content.trust.min(LogCondition::Copied);
         }
-        // Without its commit marker, the last batch may only be in the page cache. After a failed sync, Linux doesn't even write it with
-        // the next sync. So such a log is written anew.
+        // Without its commit marker, the last batch may only be in the page cache. After a failed
+        // sync, Linux doesn't even write it with the next sync. So such a log is written anew.
         if content.is_synced && content.trust == LogCondition::Sound {
             this.file = Some((file, facts.identity));
             (this.len, this.end) = (content.len as u64, facts.len);
@@ -116,7 +119,8 @@ impl LogFile {
         self.file.is_none()
     }
 
-    /// Writes records and syncs them. After an error, the next call must begin with the same records.
+    /// Writes records and syncs them. After an error, the next call must begin with the same
+    /// records.
     pub(super) fn write(&mut self, records: &[Record]) -> io::Result<()> {
         match records.iter().rposition(Record::is_whole_log) {
             Some(whole) => self.replace(&records[whole..])?,
@@ -130,10 +134,11 @@ impl LogFile {
         Ok(())
     }
 
-    /// Atomically replaces the file by a new file with these records, the first of which has the whole log.
+    /// Atomically replaces the file by a new file with these records, the first of which has the
+    /// whole log.
     fn replace(&mut self, records: &[Record]) -> io::Result<()> {
-        // Some file systems, mostly on Windows, can't replace a file that is open. The old file isn't needed after an error either,
-        // because the next attempt repeats the whole log.
+        // Some file systems, mostly on Windows, can't replace a file that is open. The old file
+        // isn't needed after an error either, because the next attempt repeats the whole log.
         self.file = None;
         if !self.torn.is_empty() {
             // Rare kinds of damage look like a torn write.
@@ -187,7 +192,8 @@ impl LogFile {
                 let end = padded_len(len + ZEROS.len() as u64);
                 file.set_len(end)?;
                 self.end = end;
-                // Errors are ignored, so that a disk that is nearly full still takes the records themselves.
+                // Errors are ignored, so that a disk that is nearly full still takes the records
+                // themselves.
                 let _ = file.write_all_at(&ZEROS, len);
             }
             file.write_all_at(bytes, self.len)?;
@@ -264,8 +270,8 @@ mod tests {
         LogFile::open(directory.join("log"), Arc::new(())).unwrap()
     }
 
-    /// Returns the file's contents before and after the last record was written, the byte range of the last record's batch, and the file's
-    /// identity.
+    /// Returns the file's contents before and after the last record was written, the byte range of
+    /// the last record's batch, and the file's identity.
     fn files(records: &[Record]) -> ([Vec<u8>; 2], std::ops::Range<usize>, u64) {
         let directory = tempfile::tempdir().unwrap();
         let (mut file, ..) = open(directory.path());

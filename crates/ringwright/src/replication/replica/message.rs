@@ -1,5 +1,5 @@
-//! The messages that reach a replica on the node's thread: requests from its callers, and the results of work that other tasks and threads
-//! have done.
+//! The messages that reach a replica on the node's thread: requests from its callers, and the
+//! results of work that other tasks and threads have done.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -21,10 +21,12 @@ use super::state::DynMachine;
 use crate::error::Ended;
 use crate::replication::{ClusterError, ReadError};
 
-/// Runs a caller's closure on the index of the state's last command and on the state, or tells the caller why there is none.
+/// Runs a caller's closure on the index of the state's last command and on the state, or tells the
+/// caller why there is none.
 pub(super) type Query = Box<dyn FnOnce(Result<(u64, &dyn DynMachine), ReadError>) + Send>;
 
-/// The result of forcing: the index of the last command that the new voters have, and the former voters that are shut out.
+/// The result of forcing: the index of the last command that the new voters have, and the former
+/// voters that are shut out.
 pub(super) type ForcedVoters = (u64, BTreeSet<u32>);
 
 /// Why an operator's call has failed.
@@ -65,7 +67,8 @@ pub(crate) enum Message {
     Backup(BackupRequest),
     /// Returns the replica's status.
     Status(oneshot::Sender<Status>),
-    /// The state has applied a batch of commands. If it stopped at a command that failed, the text says why.
+    /// The state has applied a batch of commands. If it stopped at a command that failed, the text
+    /// says why.
     Applied(Box<Applied>, Option<String>),
     /// The state has met a command that this program can't decode.
     UnknownCommand(Box<Applied>),
@@ -82,17 +85,20 @@ pub(crate) enum Message {
 pub(crate) struct Unsaved {
     /// The records.
     pub(super) records: Vec<Record>,
-    /// Set if the records drop the log. The log and these snapshots are then kept first, under names with this reason.
+    /// Set if the records drop the log. The log and these snapshots are then kept first, under
+    /// names with this reason.
     pub(super) rescue: Option<(&'static str, Vec<Arc<Slot>>)>,
 }
 
 /// The result of a job on a replica's files.
 pub(crate) enum JobResult {
-    /// The log was written. This returns the file, and either the number of the last record, or the error with the work that is left.
+    /// The log was written. This returns the file, and either the number of the last record, or the
+    /// error with the work that is left.
     Saved(LogFile, Result<u64, (io::Error, Unsaved)>),
     /// The time for another attempt to store the log has come.
     Retry,
-    /// Making a snapshot has ended. This has the new snapshot, and the id of the previous snapshot if that turned out to be damaged.
+    /// Making a snapshot has ended. This has the new snapshot, and the id of the previous snapshot
+    /// if that turned out to be damaged.
     Compacted(io::Result<Option<(Id, Arc<Slot>)>>, Option<Id>),
     /// The digest of the state was computed, if the state has one.
     Digested(io::Result<Option<u64>>),
@@ -100,7 +106,8 @@ pub(crate) enum JobResult {
     NotDigested(Id),
     /// A backup was written, and this caller is to get the result.
     BackedUp(oneshot::Sender<io::Result<u64>>, io::Result<u64>),
-    /// Loading this snapshot has ended. The flag is false if the snapshot is damaged. For the registry, the last field is the loaded state.
+    /// Loading this snapshot has ended. The flag is false if the snapshot is damaged. For the
+    /// registry, the last field is the loaded state.
     Loaded(Id, bool, Option<Box<dyn Any + Send>>),
     /// A part of a snapshot was read for another node.
     PartRead(Part, io::Result<Vec<u8>>),
@@ -116,7 +123,8 @@ pub(crate) enum JobResult {
     ArchiveRead(ArchivePart, Vec<u8>),
 }
 
-/// Sends messages to one replica. The queue needs no limit, because each sender either waits for its answer or is bounded in another way.
+/// Sends messages to one replica. The queue needs no limit, because each sender either waits for
+/// its answer or is bounded in another way.
 #[derive(Clone, Debug)]
 pub(crate) struct Mailbox {
     /// The replica that gets the messages.
@@ -128,7 +136,8 @@ pub(crate) struct Mailbox {
 }
 
 impl Mailbox {
-    /// Sends a message. If the replica has ended, the message is dropped, and so is any sender of a reply in it.
+    /// Sends a message. If the replica has ended, the message is dropped, and so is any sender of a
+    /// reply in it.
     pub(super) fn send(&self, message: Message) {
         let _ = self.queue.send((self.id, message).into());
     }

@@ -1,4 +1,5 @@
-//! Measures a replica's latencies, and formats them and its status in the text format of Prometheus.
+//! Measures a replica's latencies, and formats them and its status in the text format of
+//! Prometheus.
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write};
@@ -87,7 +88,8 @@ struct Page {
 }
 
 impl Page {
-    /// Returns a function that adds a line to a metric. It takes the suffix of the name, further labels, and the value.
+    /// Returns a function that adds a line to a metric. It takes the suffix of the name, further
+    /// labels, and the value.
     fn metric(
         &mut self,
         name: &'static str,

@@ -1,5 +1,5 @@
-//! Replicated state: a state machine that is the same on every node, and that loses no acknowledged command while a majority of the disks
-//! survives.
+//! Replicated state: a state machine that is the same on every node, and that loses no acknowledged
+//! command while a majority of the disks survives.
 //!
 //! Implement [`StateMachine`] for a type in memory, or [`Storage`] for a database of your own. Then
 //! open a [`Replica`] with [`ReplicatedNode::replica`], which has an example.
@@ -56,8 +56,8 @@ pub(crate) use state::RegistryState;
 pub use state::{Checkpoint, Machine, OldSnapshot, StateMachine, Storage, WithStorage};
 pub(crate) use worker::Progress;
 
-/// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that orders the commands) is replaced in less
-/// than a second.
+/// The default timeout of commands and reads. It is ample, because a lost sequencer (the node that
+/// orders the commands) is replaced in less than a second.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The default of [`ReplicaBuilder::history`].
@@ -94,7 +94,8 @@ struct Settings {
 }
 
 impl Settings {
-    /// Opens the replica's files and starts it. This isn't generic, so that it is only compiled once.
+    /// Opens the replica's files and starts it. This isn't generic, so that it is only compiled
+    /// once.
     fn start(
         self,
         state: Box<dyn DynMachine>,
@@ -161,7 +162,8 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// When awaited: an [`OpenError`], for example if there is no directory, or if the replica is already running.
+    /// When awaited: an [`OpenError`], for example if there is no directory, or if the replica is
+    /// already running.
     pub fn replica<S: Machine>(&self, name: &str, state: S) -> ReplicaBuilder<S> {
         let settings = Settings {
             node: self.clone(),
@@ -177,22 +179,26 @@ impl ReplicatedNode {
 }
 
 impl<S: Machine> ReplicaBuilder<S> {
-    /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the voters stops at the same time. After such
-    /// a loss, the replica only resumes when all voters are present.
+    /// Keeps the replica in memory only. Acknowledged commands are then lost if a majority of the
+    /// voters stops at the same time. After such a loss, the replica only resumes when all voters
+    /// are present.
     pub fn in_memory(mut self) -> Self {
         self.settings.in_memory = true;
         self
     }
 
-    /// Creates the replica from a [backup](Replica::backup), if it doesn't exist yet. Give this setting to all nodes, or at least to a
-    /// majority, because any majority without it could create an empty replica.
+    /// Creates the replica from a [backup](Replica::backup), if it doesn't exist yet. Give this
+    /// setting to all nodes, or at least to a majority, because any majority without it could
+    /// create an empty replica.
     ///
-    /// The setting may stay in place afterwards. A node that has a log ignores it, and a node that joins a running replica gets that
-    /// replica's state. If the file is missing, this node still joins a running replica, but keeps the other nodes from creating a new one.
-    /// After a restore, fencing tokens continue above the tokens of the backup's cluster, even if the clocks are behind.
+    /// The setting may stay in place afterwards. A node that has a log ignores it, and a node that
+    /// joins a running replica gets that replica's state. If the file is missing, this node still
+    /// joins a running replica, but keeps the other nodes from creating a new one. After a restore,
+    /// fencing tokens continue above the tokens of the backup's cluster, even if the clocks are
+    /// behind.
     ///
-    /// A restore begins a new [epoch](Status::epoch). The backup of a replica with another name is refused, and a [`Storage`] must be
-    /// empty.
+    /// A restore begins a new [epoch](Status::epoch). The backup of a replica with another name is
+    /// refused, and a [`Storage`] must be empty.
     pub fn restore(mut self, backup: impl AsRef<Path>) -> Self {
         self.settings.backup = Some(backup.as_ref().to_owned());
         self
@@ -200,26 +206,28 @@ impl<S: Machine> ReplicaBuilder<S> {
 
     /// Sets the timeout of commands and reads. Default: 5 s.
     ///
-    /// Commands are [refused](ApplyError::Overloaded) while the commands before them need half of this time, or a tenth under a lasting load.
+    /// Commands are [refused](ApplyError::Overloaded) while the commands before them need half of
+    /// this time, or a tenth under a lasting load.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.settings.timeout = timeout;
         self
     }
 
-    /// Lets this node answer most [reads](Replica::read) from its own copy, under a lease of 20 ms. While the state doesn't change, a voter
-    /// that is close to the sequencer then asks a majority at most every 8 ms. Each node chooses for itself. Default: every read asks a
-    /// majority.
+    /// Lets this node answer most [reads](Replica::read) from its own copy, under a lease of 20 ms.
+    /// While the state doesn't change, a voter that is close to the sequencer then asks a majority
+    /// at most every 8 ms. Each node chooses for itself. Default: every read asks a majority.
     ///
-    /// **Reads then depend on clocks.** If this node's clock stops, as it may in a paused virtual machine, or the rates of two clocks
-    /// differ by more than a tenth, a read may miss acknowledged commands. A slow node with a lease also delays each command by up to 20
-    /// ms.
+    /// **Reads then depend on clocks.** If this node's clock stops, as it may in a paused virtual
+    /// machine, or the rates of two clocks differ by more than a tenth, a read may miss
+    /// acknowledged commands. A slow node with a lease also delays each command by up to 20 ms.
     pub fn read_leases(mut self) -> Self {
         self.settings.uses_read_leases = true;
         self
     }
 
-    /// Sets how many bytes of the latest commands and replies this node keeps in memory for [`Replica::changes`]. Each change counts 80
-    /// bytes more than its encoded size, and the last change is always kept. Default: 4 MiB.
+    /// Sets how many bytes of the latest commands and replies this node keeps in memory for
+    /// [`Replica::changes`]. Each change counts 80 bytes more than its encoded size, and the last
+    /// change is always kept. Default: 4 MiB.
     pub fn history(mut self, bytes: usize) -> Self {
         self.settings.history_bytes = bytes;
         self
@@ -262,13 +270,15 @@ impl<S: Machine> Replica<S> {
     /// Await the result, after adding a [guard](Apply::guard) or a [request id](Apply::request_id)
     /// if the command needs them.
     ///
-    /// If the future is dropped, the command is applied once or never, as after [`ApplyError::Unknown`]. Later commands aren't affected.
+    /// If the future is dropped, the command is applied once or never, as after
+    /// [`ApplyError::Unknown`]. Later commands aren't affected.
     ///
     /// # Errors
     ///
-    /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and [`ApplyError::Unknown`] if it may be. Both name
-    /// the nodes that the replica was waiting for. [`ApplyError::Overloaded`] if too many commands wait already, and
-    /// [`ApplyError::TooLong`] if the encoded command has more than 16 MiB.
+    /// [`ApplyError::Unavailable`] if the command was not applied and never will be, and
+    /// [`ApplyError::Unknown`] if it may be. Both name the nodes that the replica was waiting for.
+    /// [`ApplyError::Overloaded`] if too many commands wait already, and [`ApplyError::TooLong`] if
+    /// the encoded command has more than 16 MiB.
     /// For any error, [`ApplyError::effect`] tells whether the command was applied.
     #[track_caller]
     pub fn apply(&self, command: S::Command) -> Apply<'_, S> {
@@ -286,11 +296,12 @@ impl<S: Machine> Replica<S> {
         Ok(RequestId::new(index, host::unique()))
     }
 
-    /// Reads the state linearizably: the closure runs once this node has applied every command that was acknowledged before the call, on
-    /// any node.
+    /// Reads the state linearizably: the closure runs once this node has applied every command that
+    /// was acknowledged before the call, on any node.
     ///
-    /// A read never waits for a disk. It asks a majority, in a round trip that concurrent reads share, and so it relies on no clock.
-    /// [`ReplicaBuilder::read_leases`] saves most of these round trips.
+    /// A read never waits for a disk. It asks a majority, in a round trip that concurrent reads
+    /// share, and so it relies on no clock. [`ReplicaBuilder::read_leases`] saves most of these
+    /// round trips.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
@@ -304,8 +315,8 @@ impl<S: Machine> Replica<S> {
         Ok(self.query(read, true).await?.1)
     }
 
-    /// Like [`Replica::read`], but also returns the index of the last command that the closure has seen. [`Replica::changes`] continues
-    /// from that index.
+    /// Like [`Replica::read`], but also returns the index of the last command that the closure has
+    /// seen. [`Replica::changes`] continues from that index.
     ///
     /// # Errors
     ///
@@ -317,8 +328,9 @@ impl<S: Machine> Replica<S> {
         self.query(read, true).await
     }
 
-    /// Returns a reader of the commands after the index `after`, with their replies, in order and without gaps. An index means the same
-    /// on all nodes, so a reader may continue on another node. The index may also lie ahead of this node's copy.
+    /// Returns a reader of the commands after the index `after`, with their replies, in order and
+    /// without gaps. An index means the same on all nodes, so a reader may continue on another
+    /// node. The index may also lie ahead of this node's copy.
     ///
     /// Each node keeps the [latest changes](ReplicaBuilder::history) in memory. A slow reader
     /// delays nothing: it gets [`ChangesError::Behind`] instead. The reader doesn't keep the node
@@ -328,8 +340,9 @@ impl<S: Machine> Replica<S> {
         Changes::new(self.0.history.clone(), after)
     }
 
-    /// Reads this node's copy of the state without asking other nodes. The copy may lag behind, but never goes back within an
-    /// [epoch](Status::epoch). For that, a replica that has just been opened must catch up with a majority once.
+    /// Reads this node's copy of the state without asking other nodes. The copy may lag behind, but
+    /// never goes back within an [epoch](Status::epoch). For that, a replica that has just been
+    /// opened must catch up with a majority once.
     ///
     /// Cancel safe. If the future is dropped, the closure may still run.
     ///
@@ -356,13 +369,15 @@ impl<S: Machine> Replica<S> {
     ///
     /// # Errors
     ///
-    /// Fails without a majority, because this node can't know then that it has everything. Also fails if this node's state is stuck or
-    /// [in doubt](Status::is_in_doubt), if a file can't be written, or if the replica ends. An earlier file at this path is left as it was.
+    /// Fails without a majority, because this node can't know then that it has everything. Also
+    /// fails if this node's state is stuck or [in doubt](Status::is_in_doubt), if a file can't be
+    /// written, or if the replica ends. An earlier file at this path is left as it was.
     pub async fn backup(&self, path: impl AsRef<Path>) -> io::Result<u64> {
         self.0.backup(path.as_ref().to_owned()).await
     }
 
-    /// Returns the replica's status: its voters, how far each has got, which nodes it is waiting for, and any problems. Cancel safe.
+    /// Returns the replica's status: its voters, how far each has got, which nodes it is waiting
+    /// for, and any problems. Cancel safe.
     ///
     /// # Errors
     ///
@@ -380,14 +395,15 @@ impl<S: Machine> Replica<S> {
         Ok(metrics::page(&[self.0.reading(self.status().await?)]))
     }
 
-    /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises, and is the index of the copy's
-    /// last command. [`Replica::changes`] tells what has changed.
+    /// Returns a receiver that is notified whenever this node's copy changes. Its value only rises,
+    /// and is the index of the copy's last command. [`Replica::changes`] tells what has changed.
     #[must_use]
     pub fn watch(&self) -> watch::Receiver<u64> {
         self.0.changes.clone()
     }
 
-    /// Runs a closure on the state, after a linearizable read barrier or at once. Also returns the index of the state's last command.
+    /// Runs a closure on the state, after a linearizable read barrier or at once. Also returns the
+    /// index of the state's last command.
     async fn query<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
@@ -412,7 +428,8 @@ impl<S: Machine> Replica<S> {
         {
             tokio::time::sleep(time).await;
         }
-        // A panic of the closure is passed on to its caller, so that it doesn't end the replica's task.
+        // A panic of the closure is passed on to its caller, so that it doesn't end the replica's
+        // task.
         Ok(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 }

@@ -1,4 +1,5 @@
-//! Opens a replica: locks its files, reads its log, checks both for damage, and loads the state from the last snapshot or from a backup.
+//! Opens a replica: locks its files, reads its log, checks both for damage, and loads the state
+//! from the last snapshot or from a backup.
 //!
 //! This runs before the replica is handed to the node's event loop.
 
@@ -23,20 +24,23 @@ use super::snapshots::Snapshots;
 use super::state::{DynMachine, Job, check_version};
 use crate::error::Ended;
 
-/// How often a locked replica is tried. A previous process that is just ending may still hold the lock.
+/// How often a locked replica is tried. A previous process that is just ending may still hold the
+/// lock.
 const CLAIM_ATTEMPTS: u32 = 20;
 /// The pause between two attempts to lock the files.
 const LOCK_PAUSE: Duration = Duration::from_millis(25);
 
 /// The shortest pause between two comparisons of a [`StateMachine`](super::StateMachine).
 const STATE_COMPARISON_PAUSE: Duration = Duration::from_secs(1);
-/// The shortest pause between two comparisons of a [`Storage`](super::Storage), each of which reads the whole store.
+/// The shortest pause between two comparisons of a [`Storage`](super::Storage), each of which reads
+/// the whole store.
 const STORE_COMPARISON_PAUSE: Duration = Duration::from_secs(10);
 
 /// The extension of the file whose lock every writer of a replica's files holds.
 const BUSY: &str = "busy";
-/// The extension of the marker file that says why a log was permanently excluded from the voters. Without that file, such a log would wait
-/// for a majority after each restart, and only learn the reason when it meets the other nodes again.
+/// The extension of the marker file that says why a log was permanently excluded from the voters.
+/// Without that file, such a log would wait for a majority after each restart, and only learn the
+/// reason when it meets the other nodes again.
 const STOPPED: &str = "stopped";
 /// The contents of that marker file for each reason.
 const REASONS: [(&str, Ended); 3] = [
@@ -59,7 +63,8 @@ pub(super) fn mark_stopped(log: &Path, why: &Ended) -> io::Result<()> {
     .map(drop)
 }
 
-/// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since, the marker file is removed.
+/// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since,
+/// the marker file is removed.
 fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
     let mark = path.with_extension(STOPPED);
     let bytes = files::read(&mark)?.unwrap_or_default();
@@ -94,13 +99,15 @@ pub(super) struct OpenedReplica {
     pub(super) needs_whole_log: bool,
     /// The snapshot files.
     pub(super) snapshots: Snapshots,
-    /// The highest fencing token of the cluster whose backup the state was restored from; 0 without a restore.
+    /// The highest fencing token of the cluster whose backup the state was restored from; 0 without
+    /// a restore.
     pub(super) restored_token: u64,
     /// True if the state should have been restored from a backup, but that file is missing.
     pub(super) lacks_backup: bool,
 }
 
-/// Returns the path of a replica's log. The name is percent-encoded, so that different names have different files.
+/// Returns the path of a replica's log. The name is percent-encoded, so that different names have
+/// different files.
 pub(crate) fn log_path(directory: &Path, name: &str) -> PathBuf {
     let encode = |byte: u8| {
         if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
@@ -115,7 +122,8 @@ pub(crate) fn log_path(directory: &Path, name: &str) -> PathBuf {
     ))
 }
 
-/// Takes both locks on a log: the lock that marks it as in use, and the lock that every writer must hold.
+/// Takes both locks on a log: the lock that marks it as in use, and the lock that every writer must
+/// hold.
 ///
 /// The first lock is released as soon as the replica ends. Its last writes may take any time after
 /// that, so the next replica waits for the second lock instead of failing.
@@ -244,7 +252,8 @@ impl OpenedReplica {
         Ok(())
     }
 
-    /// Returns the settings of the replica's sans-IO part, which depend on the state and on what the disk holds.
+    /// Returns the settings of the replica's sans-IO part, which depend on the state and on what
+    /// the disk holds.
     pub(super) fn config(&self, node: u32, voters: BTreeSet<u32>) -> Config {
         let consent = if self.lacks_backup {
             Consent::NoBackup
@@ -280,10 +289,12 @@ impl OpenedReplica {
         logged.max(self.stored)
     }
 
-    /// Loads the state from the backup or from the log's snapshot. Without either, it checks that the initial state can be encoded.
+    /// Loads the state from the backup or from the log's snapshot. Without either, it checks that
+    /// the initial state can be encoded.
     fn load(&mut self, name: &str, backup: Option<&Path>) -> Result<(), OpenError> {
         let state = &mut *self.state;
-        // A log without entries needs no snapshot, because its first term begins with an initial state anyway.
+        // A log without entries needs no snapshot, because its first term begins with an initial
+        // state anyway.
         let snapshot = self.log.snapshot().filter(|_| !self.log.is_empty());
         let restored = backup
             .map(|path| {
@@ -320,9 +331,11 @@ impl OpenedReplica {
     }
 }
 
-/// Replaces the state by a backup of the replica `name`. Returns `None` if the file is missing, or if the state's own store has other data.
+/// Replaces the state by a backup of the replica `name`. Returns `None` if the file is missing, or
+/// if the state's own store has other data.
 ///
-/// Neither is an error, because a node may lose its log long after the restore, and must still be able to join its cluster.
+/// Neither is an error, because a node may lose its log long after the restore, and must still be
+/// able to join its cluster.
 fn restore(path: &Path, name: &str, state: &mut dyn DynMachine) -> io::Result<Option<Manifest>> {
     let (backup, stored, path) = (
         Backup::open(path, name)?,

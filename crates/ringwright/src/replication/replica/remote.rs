@@ -65,7 +65,8 @@ pub(crate) struct Remote {
 }
 
 impl Remote {
-    /// Waits until a majority has confirmed the term, and this node's state has every command that was acknowledged before.
+    /// Waits until a majority has confirmed the term, and this node's state has every command that
+    /// was acknowledged before.
     pub(crate) async fn barrier(&self) -> Result<(), ReadError> {
         self.ask(Message::Barrier).await?
     }
@@ -88,7 +89,8 @@ impl Remote {
         }
     }
 
-    /// Asks the replica to call `query` with the state. If the replica has ended, `query` is dropped.
+    /// Asks the replica to call `query` with the state. If the replica has ended, `query` is
+    /// dropped.
     pub(super) fn query(&self, query: Query, linearizable: bool) {
         self.mailbox.send(if linearizable {
             Message::Read(query)
@@ -97,8 +99,8 @@ impl Remote {
         });
     }
 
-    /// Forces the replica to continue with these voters. Returns the number of commands that they have, and the former voters that are shut
-    /// out.
+    /// Forces the replica to continue with these voters. Returns the number of commands that they
+    /// have, and the former voters that are shut out.
     pub(crate) fn force(
         &self,
         voters: BTreeSet<u32>,
@@ -120,7 +122,8 @@ impl Remote {
         self.mailbox.send(Message::Trust);
     }
 
-    /// Writes a backup with every command that was acknowledged before, and returns the index of its last command.
+    /// Writes a backup with every command that was acknowledged before, and returns the index of
+    /// its last command.
     pub(crate) fn backup(&self, path: PathBuf) -> BoxFuture<'_, io::Result<u64>> {
         Box::pin(async move {
             self.barrier().await.map_err(io::Error::other)?;

@@ -1,7 +1,7 @@
 //! Stores the bytes of a replica's snapshots, in numbered files (*slots*) or in memory.
 //!
-//! The log refers to a snapshot by its length and checksum, not by its file name. So a snapshot needs no rename when it is complete, and a
-//! damaged file is never mistaken for it.
+//! The log refers to a snapshot by its length and checksum, not by its file name. So a snapshot
+//! needs no rename when it is complete, and a damaged file is never mistaken for it.
 
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
@@ -15,11 +15,13 @@ use xxhash_rust::xxh3::Xxh3;
 
 use super::error::unreadable;
 
-/// The maximum number of snapshot files. They are needed for the current and the previous log, for a snapshot that is being made or
-/// fetched, and for older snapshots that other nodes are still fetching. The archive of old entries takes a slot too.
+/// The maximum number of snapshot files. They are needed for the current and the previous log, for
+/// a snapshot that is being made or fetched, and for older snapshots that other nodes are still
+/// fetching. The archive of old entries takes a slot too.
 const SLOTS: usize = 16;
 
-/// A long snapshot is synced after each this many bytes, so that a sync of the log never has to wait for the whole snapshot.
+/// A long snapshot is synced after each this many bytes, so that a sync of the log never has to
+/// wait for the whole snapshot.
 const SYNC_BYTES: u64 = 2 << 20;
 
 /// Size of the buffers for reading and writing, in bytes.
@@ -41,7 +43,8 @@ fn path(log: &Path, number: usize) -> PathBuf {
 pub(crate) enum Slot {
     /// The bytes of a snapshot of a replica in memory.
     Memory(RwLock<Vec<u8>>),
-    /// A file: its path, its handle once it is open, and the lock that keeps a later replica from using the file meanwhile.
+    /// A file: its path, its handle once it is open, and the lock that keeps a later replica from
+    /// using the file meanwhile.
     File(
         PathBuf,
         std::sync::OnceLock<File>,
@@ -77,7 +80,8 @@ impl Slot {
             return Ok(None);
         };
         if file.get().is_none() {
-            // The old file is removed and not overwritten, because it may have a second name that keeps it for an operator.
+            // The old file is removed and not overwritten, because it may have a second name that
+            // keeps it for an operator.
             files::remove(path)?;
             let new = files::open_or_create(path)?;
             new.write_all_at(&kind.header(), 0)?;
@@ -211,15 +215,17 @@ impl Write for Writer {
 pub(super) struct Snapshots {
     /// The log's path and its lock; `None` for a replica in memory.
     place: Option<(PathBuf, Lock)>,
-    /// The slots that are in use, by number. The value is `None` while a slot's file is being deleted.
+    /// The slots that are in use, by number. The value is `None` while a slot's file is being
+    /// deleted.
     slots: VecMap<usize, Option<Arc<Slot>>>,
     /// The slot of each complete snapshot.
     kept: VecMap<Id, Arc<Slot>>,
 }
 
 impl Snapshots {
-    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other files are left over from earlier
-    /// snapshots, and are removed. But if the log is damaged or missing, or its snapshot is, they are kept under other names.
+    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other
+    /// files are left over from earlier snapshots, and are removed. But if the log is damaged or
+    /// missing, or its snapshot is, they are kept under other names.
     pub(super) fn open(
         log: &Path,
         lock: &Lock,
@@ -250,7 +256,8 @@ impl Snapshots {
                 None => others.push(path),
             }
         }
-        // The log may have been renamed into place without a sync, and the log before it needs one of the other files.
+        // The log may have been renamed into place without a sync, and the log before it needs one
+        // of the other files.
         if !others.is_empty() {
             files::sync_name(log)?;
         }
@@ -286,8 +293,8 @@ impl Snapshots {
         Ok(Writer::new(slot, FileKind::Snapshot))
     }
 
-    /// Records that a slot holds the snapshot `id`. If another slot already holds the same snapshot, that slot stays, because the log on
-    /// disk may need it.
+    /// Records that a slot holds the snapshot `id`. If another slot already holds the same
+    /// snapshot, that slot stays, because the log on disk may need it.
     pub(super) fn keep(&mut self, id: Id, slot: Arc<Slot>) {
         self.kept.entry(id).or_insert(slot);
     }
@@ -297,8 +304,8 @@ impl Snapshots {
         self.kept.remove(&id);
     }
 
-    /// Forgets the snapshots that aren't needed, and returns a slot that nothing uses any more. The caller has to delete its file, and then
-    /// call [`Snapshots::free`].
+    /// Forgets the snapshots that aren't needed, and returns a slot that nothing uses any more. The
+    /// caller has to delete its file, and then call [`Snapshots::free`].
     pub(super) fn take_unused_slot(
         &mut self,
         is_needed: impl Fn(Id) -> bool,
@@ -320,7 +327,8 @@ impl Snapshots {
 mod tests {
     use super::*;
 
-    /// A second job that empties the slot would delete the next snapshot that is written to the slot.
+    /// A second job that empties the slot would delete the next snapshot that is written to the
+    /// slot.
     #[test]
     fn a_slot_is_emptied_once_and_not_filled_meanwhile() {
         let mut snapshots = Snapshots::default();

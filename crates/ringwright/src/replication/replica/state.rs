@@ -1,7 +1,8 @@
 //! The traits that a program implements to have its state replicated: [`StateMachine`] for a value
 //! in memory, and [`Storage`] for a database of its own.
 //!
-//! The rest of the module hides the difference between the two, and the state's type, from the code that runs a replica.
+//! The rest of the module hides the difference between the two, and the state's type, from the code
+//! that runs a replica.
 
 use std::any::Any;
 use std::cell::Cell;
@@ -21,24 +22,25 @@ use super::{codec, digest};
 
 /// State in memory that is the same on every replica: a counter, a map, a queue.
 ///
-/// Values are encoded with postcard, which doesn't name fields. serde's `flatten`, `untagged`, `tag` and `skip_serializing_if` don't work
-/// with it: such a command or initial state is refused, and such a later state isn't compacted.
+/// Values are encoded with postcard, which doesn't name fields. serde's `flatten`, `untagged`,
+/// `tag` and `skip_serializing_if` don't work with it: such a command or initial state is refused,
+/// and such a later state isn't compacted.
 ///
-/// To change commands in a running cluster, only add variants at the end of an `enum`, and don't use them before all nodes support them.
-/// A node that can't decode a command stops its replica, and keeps its log. To change the state,
-/// see [`StateMachine::VERSION`].
+/// To change commands in a running cluster, only add variants at the end of an `enum`, and don't
+/// use them before all nodes support them. A node that can't decode a command stops its replica,
+/// and keeps its log. To change the state, see [`StateMachine::VERSION`].
 pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// The type of the commands that change the state.
     type Command: Serialize + DeserializeOwned + Send;
     /// The type of the reply to a command.
     type Reply: Serialize + DeserializeOwned + Send;
 
-    /// The version of this type. Raise it with every change of its fields, even one with `#[serde(default)]`, and read the earlier
-    /// versions in [`StateMachine::migrate`]. Raise it too if a command gets another meaning: see
-    /// [`StateMachine::set_version`].
+    /// The version of this type. Raise it with every change of its fields, even one with
+    /// `#[serde(default)]`, and read the earlier versions in [`StateMachine::migrate`]. Raise it
+    /// too if a command gets another meaning: see [`StateMachine::set_version`].
     ///
-    /// A new version comes into force at one index, once all voters and members run it. Until then, the files keep the earlier version, and
-    /// each node can go back to the earlier release.
+    /// A new version comes into force at one index, once all voters and members run it. Until then,
+    /// the files keep the earlier version, and each node can go back to the earlier release.
     const VERSION: u32 = 0;
 
     /// Applies a command. The result must depend only on the state, the command and the [agreed
@@ -46,19 +48,21 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// must change nothing but the state, because commands are applied again after a restart, and
     /// to a copy of the state for each snapshot.
     ///
-    /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's thread and this node's copy, but neither
-    /// the node nor the other replicas.
+    /// It runs on the tokio runtime that opened the replica. A slow command delays that runtime's
+    /// thread and this node's copy, but neither the node nor the other replicas.
     ///
-    /// **If it panics, the replica applies no further command** until the program is corrected, or an operator has the command
-    /// [skipped](super::Recovery::skip). So return errors in the reply.
+    /// **If it panics, the replica applies no further command** until the program is corrected, or
+    /// an operator has the command [skipped](super::Recovery::skip). So return errors in the reply.
     fn apply(&mut self, command: Self::Command) -> Self::Reply;
 
     /// Receives the *agreed time* just before each call of [`StateMachine::apply`]. Keep it in a
     /// field if `apply` needs it. Default: ignores it.
     ///
-    /// The agreed time of a command is the same on all replicas, and never goes back. It counts from about the replica's creation, and is
-    /// not the time of day. It never runs fast: `now + ttl` is only reached once `ttl` has passed since the command was issued, whatever
-    /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while all nodes are down.
+    /// The agreed time of a command is the same on all replicas, and never goes back. It counts
+    /// from about the replica's creation, and is not the time of day. It never runs fast:
+    /// `now + ttl` is only reached once `ttl` has passed since the command was issued, whatever
+    /// happens to the nodes and their clocks. For that, it runs 3 % slow, and stands still while
+    /// all nodes are down.
     fn set_time(&mut self, _now: Duration) {}
 
     /// Receives the version that is in force just before each call of [`StateMachine::apply`].
@@ -77,22 +81,27 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// number, if this method sets `self.counter = self.counter.max(epoch)`.
     fn set_epoch(&mut self, _epoch: u64) {}
 
-    /// Returns the number that the nodes compare to find out whether their states are equal; `None` turns the comparison off.
+    /// Returns the number that the nodes compare to find out whether their states are equal; `None`
+    /// turns the comparison off.
     ///
-    /// The default hashes all that is serialized. Order counts, except within a map, a `HashSet` or a `BinaryHeap`. Override it if equal
-    /// states may be serialized differently for another reason.
+    /// The default hashes all that is serialized. Order counts, except within a map, a `HashSet` or
+    /// a `BinaryHeap`. Override it if equal states may be serialized differently for another
+    /// reason.
     fn digest(&self) -> Option<u64> {
         digest::of_value(self)
     }
 
-    /// Returns the agreed time at which the state wants to be woken next, and the command to apply then. Default: `None`.
+    /// Returns the agreed time at which the state wants to be woken next, and the command to apply
+    /// then. Default: `None`.
     ///
-    /// This is called after each batch of commands, so it must be quick. The command is never applied before its time, and usually a few
-    /// milliseconds after it. It may be applied once for each node, or just after another command has moved the deadline, so `apply` must
-    /// check what is due.
+    /// This is called after each batch of commands, so it must be quick. The command is never
+    /// applied before its time, and usually a few milliseconds after it. It may be applied once for
+    /// each node, or just after another command has moved the deadline, so `apply` must check what
+    /// is due.
     ///
-    /// If the command leaves the timer as it was, it is repeated after a second. If this method panics, an error is
-    /// logged, and the state has no timer until a later command lets the method succeed.
+    /// If the command leaves the timer as it was, it is repeated after a second. If this method
+    /// panics, an error is logged, and the state has no timer until a later command lets the method
+    /// succeed.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -152,13 +161,15 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     ///
     /// # Errors
     ///
-    /// Fails if the version is unknown or the state can't be decoded. The default fails for every version.
+    /// Fails if the version is unknown or the state can't be decoded. The default fails for every
+    /// version.
     fn migrate(earlier: OldSnapshot<'_>) -> io::Result<Self> {
         Err(earlier.unknown())
     }
 }
 
-/// The cluster's registry as a state, so that its snapshots are written and read like those of a program.
+/// The cluster's registry as a state, so that its snapshots are written and read like those of a
+/// program.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RegistryState(pub(crate) Arc<Registry>);
 
@@ -206,11 +217,12 @@ impl OldSnapshot<'_> {
     }
 }
 
-/// State that the program keeps in a store of its own, such as a database. Wrap it in [`WithStorage`] to replicate it.
-/// `examples/database.rs` shows a complete implementation on redb.
+/// State that the program keeps in a store of its own, such as a database. Wrap it in
+/// [`WithStorage`] to replicate it. `examples/database.rs` shows a complete implementation on redb.
 ///
-/// The replica's log makes commands durable, so `apply` needn't wait for a disk. It shouldn't either, because it runs on your tokio
-/// runtime. After a crash, the store may have gone back to any command since the last [`Checkpoint::persist`].
+/// The replica's log makes commands durable, so `apply` needn't wait for a disk. It shouldn't
+/// either, because it runs on your tokio runtime. After a crash, the store may have gone back to
+/// any command since the last [`Checkpoint::persist`].
 pub trait Storage: Send + 'static {
     /// The type of the commands that change the store.
     type Command: Serialize + DeserializeOwned + Send;
@@ -219,16 +231,17 @@ pub trait Storage: Send + 'static {
     /// A consistent view of the store at one moment.
     type Checkpoint: Checkpoint;
 
-    /// The version of the bytes that [`Checkpoint::write`] writes, and of the commands' meaning; see [`Storage::set_version`].
+    /// The version of the bytes that [`Checkpoint::write`] writes, and of the commands' meaning;
+    /// see [`Storage::set_version`].
     const VERSION: u32 = 0;
 
-    /// Applies a command and records its index, atomically. Indices rise, and may jump. The result must depend only on the store, the
-    /// command, and the agreed time, version and epoch.
+    /// Applies a command and records its index, atomically. Indices rise, and may jump. The result
+    /// must depend only on the store, the command, and the agreed time, version and epoch.
     ///
     /// # Errors
     ///
-    /// Return an error only if the store itself fails; put a command's own errors into the reply. The command is then tried again every
-    /// second, while the other replicas go on.
+    /// Return an error only if the store itself fails; put a command's own errors into the reply.
+    /// The command is then tried again every second, while the other replicas go on.
     fn apply(&mut self, index: u64, command: Self::Command) -> io::Result<Self::Reply>;
 
     /// Receives the agreed time just before each call of [`Storage::apply`]; see
@@ -240,10 +253,12 @@ pub trait Storage: Send + 'static {
     /// version, and not at the start of the program. Default: ignores it.
     fn set_version(&mut self, _version: u32) {}
 
-    /// Returns the version of the bytes that a checkpoint would write now. Default: [`Storage::VERSION`].
+    /// Returns the version of the bytes that a checkpoint would write now. Default:
+    /// [`Storage::VERSION`].
     ///
-    /// Write and return the earlier version until the store has changed its schema. Otherwise a node with the earlier release can't take a
-    /// snapshot or a backup from this node, and ends with [`Ended::Outdated`](crate::Ended::Outdated) if it has no other donor.
+    /// Write and return the earlier version until the store has changed its schema. Otherwise a
+    /// node with the earlier release can't take a snapshot or a backup from this node, and ends
+    /// with [`Ended::Outdated`](crate::Ended::Outdated) if it has no other donor.
     fn snapshot_version(&self) -> u32 {
         Self::VERSION
     }
@@ -258,7 +273,8 @@ pub trait Storage: Send + 'static {
         None
     }
 
-    /// Returns the reply that [`Storage::apply`] gave to the command with this index, if the store has kept it. Default: `None`.
+    /// Returns the reply that [`Storage::apply`] gave to the command with this index, if the store
+    /// has kept it. Default: `None`.
     ///
     /// Only [`Apply::request_id`](super::Apply::request_id) needs this. After a restart, the
     /// replica asks for the replies to the commands that the store has, but the replica's last
@@ -281,15 +297,18 @@ pub trait Storage: Send + 'static {
     /// After an error, the replica doesn't start, or stops.
     fn applied(&self) -> io::Result<u64>;
 
-    /// Returns a view of the store as it is now, which later commands don't change. This must be quick.
+    /// Returns a view of the store as it is now, which later commands don't change. This must be
+    /// quick.
     ///
     /// # Errors
     ///
-    /// After an error, no snapshot is made, so the log keeps growing until a later attempt succeeds.
+    /// After an error, no snapshot is made, so the log keeps growing until a later attempt
+    /// succeeds.
     fn checkpoint(&mut self) -> io::Result<Self::Checkpoint>;
 
-    /// Replaces the content of the store by a snapshot in the format `version`, and records `index` as the index of its last command. This
-    /// runs on another thread. If it is interrupted, it is repeated at the next start.
+    /// Replaces the content of the store by a snapshot in the format `version`, and records `index`
+    /// as the index of its last command. This runs on another thread. If it is interrupted, it is
+    /// repeated at the next start.
     ///
     /// # Errors
     ///
@@ -297,7 +316,8 @@ pub trait Storage: Send + 'static {
     fn restore(&mut self, index: u64, version: u32, snapshot: &mut dyn Read) -> io::Result<()>;
 }
 
-/// A consistent view of a [`Storage`]. Its methods run on another thread, while commands continue to be applied.
+/// A consistent view of a [`Storage`]. Its methods run on another thread, while commands continue
+/// to be applied.
 pub trait Checkpoint: Send + 'static {
     /// Makes the store durable, at least up to this view.
     ///
@@ -306,18 +326,20 @@ pub trait Checkpoint: Send + 'static {
     /// After an error, the log isn't compacted until a later attempt succeeds.
     fn persist(&mut self) -> io::Result<()>;
 
-    /// Writes the whole content of the view, for [`Storage::restore`]. This is needed for a backup, for a node that is far behind, and for
-    /// the default of [`Checkpoint::digest`].
+    /// Writes the whole content of the view, for [`Storage::restore`]. This is needed for a backup,
+    /// for a node that is far behind, and for the default of [`Checkpoint::digest`].
     ///
     /// # Errors
     ///
     /// After an error, the snapshot is discarded.
     fn write(&mut self, snapshot: &mut dyn Write) -> io::Result<()>;
 
-    /// Returns the number that the nodes compare to find out whether their stores are equal; `None` turns the comparison off.
+    /// Returns the number that the nodes compare to find out whether their stores are equal; `None`
+    /// turns the comparison off.
     ///
-    /// The default hashes the bytes of [`Checkpoint::write`]. **Override it unless equal stores write equal bytes**, which a copy of a
-    /// database's file rarely does. A node whose digest differs gives no snapshot to other nodes.
+    /// The default hashes the bytes of [`Checkpoint::write`]. **Override it unless equal stores
+    /// write equal bytes**, which a copy of a database's file rarely does. A node whose digest
+    /// differs gives no snapshot to other nodes.
     ///
     /// # Errors
     ///
@@ -344,7 +366,8 @@ impl<S> Deref for WithStorage<S> {
 pub struct Job<'a> {
     /// True if the snapshot's bytes are needed. Otherwise a store only has to make itself durable.
     pub(super) needs_file: bool,
-    /// The last snapshot, its version, and the commands since then; `None` if the state itself is saved.
+    /// The last snapshot, its version, and the commands since then; `None` if the state itself is
+    /// saved.
     pub(super) last: Option<(&'a mut dyn Read, u32, Compaction)>,
 }
 
@@ -400,8 +423,8 @@ pub trait Machine: sealed::Sealed + Send + Sized + 'static {
     #[doc(hidden)]
     fn stored(&self) -> io::Result<u64>;
 
-    /// Does the part of a snapshot that needs the state, and returns the rest as a job. If `has_last` is true, that job will be given the
-    /// last snapshot.
+    /// Does the part of a snapshot that needs the state, and returns the rest as a job. If
+    /// `has_last` is true, that job will be given the last snapshot.
     #[doc(hidden)]
     fn save(&mut self, has_last: bool) -> io::Result<Save>;
 
@@ -472,8 +495,8 @@ impl<S: StateMachine> Machine for S {
             let Some((last, version, compaction)) = job.last else {
                 return to.write_all(&bytes);
             };
-            // A large state can't be blocked while it is encoded, and can't be cloned. So a copy is rebuilt from the last snapshot and the
-            // log.
+            // A large state can't be blocked while it is encoded, and can't be cloned. So a copy is
+            // rebuilt from the last snapshot and the log.
             let copy = replay(Box::new(decode::<S>(version, last)?), compaction)?;
             codec::write(copy.as_type::<S>(), to)
         }))
@@ -568,8 +591,8 @@ impl<S: Storage> Machine for WithStorage<S> {
 
 /// A [`Machine`] as a trait object, with commands and replies as bytes.
 ///
-/// The code that runs a replica uses only this trait. So that code is compiled once, in this crate, and not for each type of state in the
-/// program.
+/// The code that runs a replica uses only this trait. So that code is compiled once, in this crate,
+/// and not for each type of state in the program.
 pub(crate) trait DynMachine: Any + Send {
     /// Returns the newest version of the state that the program knows.
     fn format(&self) -> u32;
@@ -580,7 +603,8 @@ pub(crate) trait DynMachine: Any + Send {
     /// Returns true for a [`Storage`], and false for a [`StateMachine`].
     fn has_own_store(&self) -> bool;
 
-    /// Applies a command, and returns its reply, its store's error, or its panic; `None` if the command can't be decoded.
+    /// Applies a command, and returns its reply, its store's error, or its panic; `None` if the
+    /// command can't be decoded.
     fn execute_encoded(
         &mut self,
         index: u64,
@@ -645,7 +669,8 @@ impl<S: Machine> DynMachine for S {
 
     fn encoded_timer(&self) -> Option<Timer> {
         let (deadline, command) = self.next_timer()?;
-        // There is no caller who could be given an error, so this is reported like a panic of the program's method.
+        // There is no caller who could be given an error, so this is reported like a panic of the
+        // program's method.
         let command = codec::encode(&command)
             .expect("the timer's command can't be encoded and decoded again");
         assert!(
@@ -714,7 +739,8 @@ pub(super) struct Applier {
     pub(super) stored: u64,
     /// The agreed time, version and epoch of the present command.
     pub(super) context: Context,
-    /// True if the last call of the state's `timer` has panicked, which is only logged the first time.
+    /// True if the last call of the state's `timer` has panicked, which is only logged the first
+    /// time.
     has_timer_panicked: Cell<bool>,
     /// True once a command could not be decoded.
     pub(super) is_unreadable: bool,
@@ -768,7 +794,8 @@ impl ringwright_replica::State for Applier {
 
     fn timer(&self) -> Option<Timer> {
         let state = self.state.as_ref()?;
-        // The method can't have changed the state. Stopping would stop all replicas, and again after each restart.
+        // The method can't have changed the state. Stopping would stop all replicas, and again
+        // after each restart.
         let timer = observer::catch_panic(AssertUnwindSafe(|| state.encoded_timer()));
         if !self.has_timer_panicked.replace(timer.is_err()) && timer.is_err() {
             tracing::error!(

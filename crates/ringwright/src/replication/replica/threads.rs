@@ -1,4 +1,5 @@
-//! The threads on which the jobs of all replicas of a node run. Their number doesn't depend on the number of replicas.
+//! The threads on which the jobs of all replicas of a node run. Their number doesn't depend on the
+//! number of replicas.
 
 use std::collections::VecDeque;
 use std::panic::AssertUnwindSafe;
@@ -55,7 +56,8 @@ struct DiskQueue {
 pub(super) struct Threads {
     /// The queue of the disk's threads, which are borrowed from tokio.
     disk: Arc<Mutex<DiskQueue>>,
-    /// The queue of each snapshot thread. Each replica with a job on a thread holds a clone of that thread's `Arc`.
+    /// The queue of each snapshot thread. Each replica with a job on a thread holds a clone of that
+    /// thread's `Arc`.
     snapshots: Arc<Mutex<Vec<Arc<mpsc::Sender<Call>>>>>,
 }
 
@@ -87,8 +89,9 @@ impl Threads {
         tokio::task::spawn_blocking(|| std::iter::from_fn(next).for_each(|call| call()));
     }
 
-    /// Returns the snapshot thread with the least work; `None` in a simulation, or if no thread can be started. The first idle thread is
-    /// preferred, because the allocator keeps freed memory separately for each thread, and a state may be large.
+    /// Returns the snapshot thread with the least work; `None` in a simulation, or if no thread can
+    /// be started. The first idle thread is preferred, because the allocator keeps freed memory
+    /// separately for each thread, and a state may be large.
     fn snapshot_thread(&self) -> Option<Arc<mpsc::Sender<Call>>> {
         let mut threads = self
             .snapshots
@@ -130,7 +133,8 @@ impl SnapshotJobs {
         }
     }
 
-    /// Returns a function that queues a call behind this replica's earlier jobs; `None` if there is no thread.
+    /// Returns a function that queues a call behind this replica's earlier jobs; `None` if there is
+    /// no thread.
     fn queue(&mut self) -> Option<impl FnOnce(Call) + use<>> {
         let assignment = self
             .current

@@ -1,6 +1,7 @@
 //! The task that owns a program's replicated state, and applies commands and queries to it.
 //!
-//! It runs on the program's runtime and not on the node's thread, so the ring keeps working however long the state takes.
+//! It runs on the program's runtime and not on the node's thread, so the ring keeps working however
+//! long the state takes.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,8 +20,8 @@ use super::threads::{FileJob, SnapshotJobs};
 use crate::error::Ended;
 use crate::replication::ReplicatedNode;
 
-/// Work for the task, which does it in order. The queue is bounded in practice: the node sends only one batch, snapshot and load at a time,
-/// and each query has a waiting caller.
+/// Work for the task, which does it in order. The queue is bounded in practice: the node sends only
+/// one batch, snapshot and load at a time, and each query has a waiting caller.
 pub(super) enum Work {
     /// Apply a batch of committed commands.
     Apply(Box<Apply>),
@@ -36,8 +37,8 @@ pub(super) enum Work {
     Diverged,
 }
 
-/// Counts the calls into the program's state, once when a call begins and once when it returns. So a number that stays at the same odd
-/// value shows a call that hangs.
+/// Counts the calls into the program's state, once when a call begins and once when it returns. So
+/// a number that stays at the same odd value shows a call that hangs.
 #[derive(Debug, Default)]
 pub(crate) struct Progress(AtomicU64);
 
@@ -104,7 +105,8 @@ pub(super) struct Worker {
     progress: Arc<Progress>,
     /// Makes and loads snapshots.
     thread: SnapshotJobs,
-    /// True from a command's panic until a snapshot has replaced the state, which the panic may have left half changed.
+    /// True from a command's panic until a snapshot has replaced the state, which the panic may
+    /// have left half changed.
     has_panicked: bool,
 }
 
@@ -159,7 +161,8 @@ impl Worker {
                     }
                 }
             }
-            // With a backlog, the queue never makes this task wait, and the callers' tasks on its thread would starve.
+            // With a backlog, the queue never makes this task wait, and the callers' tasks on its
+            // thread would starve.
             if !queue.is_empty() {
                 tokio::task::yield_now().await;
             }
@@ -196,10 +199,12 @@ impl Worker {
             .state
             .as_ref()
             .is_some_and(|it| it.has_own_store());
-        // A `Storage` needs no repair after a panic, because it applies a command and its index atomically.
+        // A `Storage` needs no repair after a panic, because it applies a command and its index
+        // atomically.
         self.has_panicked |=
             failure.is_some() && applied.failure() == Some(Failure::Panicked) && !has_own_store;
-        // The replica is told before the callers, so that it knows of the batch when a caller makes its next call.
+        // The replica is told before the callers, so that it knows of the batch when a caller makes
+        // its next call.
         self.mailbox.send(if self.applier.is_unreadable {
             Message::UnknownCommand(Box::new(applied))
         } else {
@@ -219,8 +224,8 @@ impl Worker {
         for query in queries {
             match (self.has_panicked, is_linearizable) {
                 (false, _) => self.progress.count_call(|| query(Ok((index, state)))),
-                // The replica allowed this query before it knew of the panic. The query is sent back, and allowed again once the state is
-                // repaired.
+                // The replica allowed this query before it knew of the panic. The query is sent
+                // back, and allowed again once the state is repaired.
                 (true, true) => self.mailbox.send(Message::Read(query)),
                 (true, false) => self.mailbox.send(Message::Peek(query)),
             }

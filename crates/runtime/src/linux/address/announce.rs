@@ -1,7 +1,9 @@
-//! Tells the network that a floating address is now on this host, so that clients update their ARP or neighbour caches.
+//! Tells the network that a floating address is now on this host, so that clients update their ARP
+//! or neighbour caches.
 //!
-//! IPv4 addresses are announced by gratuitous ARP, and IPv6 addresses by unsolicited neighbour advertisements. `held` calls this after a
-//! start, and whenever clients may have learnt another MAC.
+//! IPv4 addresses are announced by gratuitous ARP, and IPv6 addresses by unsolicited neighbour
+//! advertisements. `held` calls this after a start, and whenever clients may have learnt another
+//! MAC.
 
 use std::io;
 use std::net::IpAddr;
@@ -16,16 +18,19 @@ use super::kernel::Place;
 use super::neighbour;
 use super::packet::{Hardware, PacketSocket};
 
-/// Maximum age of the permission to announce an address, at the first attempt. The limit doubles with each of the [`ATTEMPTS`].
+/// Maximum age of the permission to announce an address, at the first attempt. The limit doubles
+/// with each of the [`ATTEMPTS`].
 ///
-/// Announcements bypass the packet filter. So a process that was paused after it got the permission could otherwise
-/// announce an address that another host may have by now.
+/// Announcements bypass the packet filter. So a process that was paused after it got the permission
+/// could otherwise announce an address that another host may have by now.
 const FIRST_PERMISSION_AGE_MAX: Duration = Duration::from_millis(10);
 
-/// Attempts to get fresh permission. Each may take twice as long as the last: a machine that is late every time is slow, not paused.
+/// Attempts to get fresh permission. Each may take twice as long as the last: a machine that is
+/// late every time is slow, not paused.
 const ATTEMPTS: u32 = 10;
 
-/// Returns true if `wanted` has returned true so recently that its answer still holds. Asks again if the answer took too long.
+/// Returns true if `wanted` has returned true so recently that its answer still holds. Asks again
+/// if the answer took too long.
 async fn has_fresh_permission<F: Future<Output = bool>>(
     wanted: &impl Fn() -> F,
     now: impl Fn() -> Instant,
@@ -42,7 +47,8 @@ async fn has_fresh_permission<F: Future<Output = bool>>(
     false
 }
 
-/// Announces `count` times that `ip` is on this host. Calls `wanted` before each announcement and stops once it returns false.
+/// Announces `count` times that `ip` is on this host. Calls `wanted` before each announcement and
+/// stops once it returns false.
 pub(super) async fn announce<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
@@ -95,7 +101,8 @@ pub(super) async fn announce<F: Future<Output = bool>>(
     Ok(())
 }
 
-/// Converts an error from a packet or raw socket; permission denied means that `CAP_NET_RAW` is missing.
+/// Converts an error from a packet or raw socket; permission denied means that `CAP_NET_RAW` is
+/// missing.
 pub(super) fn raw_socket_error(error: io::Error) -> AddressError {
     match error.kind() {
         io::ErrorKind::PermissionDenied => AddressError::NotPermitted("CAP_NET_RAW"),

@@ -52,8 +52,8 @@ impl Arp {
         }
     }
 
-    /// Builds a probe that carries `word`, a secret of a revocation (see [`mod@super::revoke`]), in its target MAC field. Ordinary receivers
-    /// ignore that field.
+    /// Builds a probe that carries `word`, a secret of a revocation (see [`mod@super::revoke`]), in
+    /// its target MAC field. Ordinary receivers ignore that field.
     pub(crate) fn probe_with(mac: Mac, ip: Ipv4Addr, word: Mac) -> Self {
         Self {
             target_mac: word,
@@ -61,13 +61,15 @@ impl Arp {
         }
     }
 
-    /// Returns the owner's MAC if this frame answers a probe from `mac` and carries `word` as its target address.
+    /// Returns the owner's MAC if this frame answers a probe from `mac` and carries `word` as its
+    /// target address.
     pub(crate) fn owner(&self, mac: Mac, ip: Ipv4Addr, word: [u8; 4]) -> Option<Mac> {
         let answers = (self.operation, self.sender_ip) == (REPLY, ip) && self.target_mac == mac;
         (answers && self.target_ip.octets() == word).then_some(self.sender_mac)
     }
 
-    /// Builds a gratuitous request and a gratuitous reply for `ip`; some ARP caches only follow one of them.
+    /// Builds a gratuitous request and a gratuitous reply for `ip`; some ARP caches only follow one
+    /// of them.
     pub(crate) fn announcements(mac: Mac, ip: Ipv4Addr) -> [Self; 2] {
         [(REQUEST, [0; 6]), (REPLY, BROADCAST)].map(|(operation, target_mac)| Self {
             operation,
@@ -78,8 +80,8 @@ impl Arp {
         })
     }
 
-    /// Returns the MAC of a host that contests `ip` with this frame: its owner, or another host probing for it (RFC 5227 section
-    /// 2.1.1).
+    /// Returns the MAC of a host that contests `ip` with this frame: its owner, or another host
+    /// probing for it (RFC 5227 section 2.1.1).
     pub(crate) fn rival(&self, ip: Ipv4Addr) -> Option<Mac> {
         let owns = self.sender_ip == ip;
         let probes =

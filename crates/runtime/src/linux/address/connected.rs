@@ -1,7 +1,9 @@
-//! Finds out whether this host is cut off from the network, before it takes over resources from a node that may be alive.
+//! Finds out whether this host is cut off from the network, before it takes over resources from a
+//! node that may be alive.
 //!
-//! The host counts as cut off if the interface has no carrier, or if it receives no frame at all after its gateway was probed. Without a
-//! gateway there is nobody to probe, so a host that receives nothing can't tell itself from the only survivor on a quiet network.
+//! The host counts as cut off if the interface has no carrier, or if it receives no frame at all
+//! after its gateway was probed. Without a gateway there is nobody to probe, so a host that
+//! receives nothing can't tell itself from the only survivor on a quiet network.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -22,17 +24,20 @@ use crate::linux::worker::ADDRESSES;
 /// How long a gateway has to answer. Some drivers update their counters only every two seconds.
 const ANSWER_TIME: Duration = Duration::from_millis(2500);
 
-/// How often the interface's counter of received frames is read while the gateway's answer is awaited.
+/// How often the interface's counter of received frames is read while the gateway's answer is
+/// awaited.
 const READ_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The pause between two checks while the host is cut off.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Time that a host which was cut off gives the ring to find the other nodes again, before it takes over from them.
+/// Time that a host which was cut off gives the ring to find the other nodes again, before it takes
+/// over from them.
 const REJOIN_TIME: Duration = Duration::from_secs(5);
 
-/// Returns once the interface for `address` is connected; without an address, once any interface is. `nodes` are the addresses of the
-/// cluster's nodes. They are not probed, since a node's silence may mean that the node is down.
+/// Returns once the interface for `address` is connected; without an address, once any interface
+/// is. `nodes` are the addresses of the cluster's nodes. They are not probed, since a node's
+/// silence may mean that the node is down.
 pub(super) async fn wait(address: Option<&AddressSpec>, nodes: &[IpAddr]) {
     let mut was_cut_off = false;
     // A host that can't find out has to assume that it is connected.
@@ -65,7 +70,8 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
         .iter()
         .filter(|(index, _)| links.contains(index))
     {
-        // A gateway that is a node of the cluster, or the floating address itself, may be gone with the lost node.
+        // A gateway that is a node of the cluster, or the floating address itself, may be gone with
+        // the lost node.
         let is_witness = |ip: &IpAddr| !nodes.contains(ip) && address.is_none_or(|it| it.ip != *ip);
         let own = gateways
             .iter()
@@ -76,14 +82,17 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
             return Ok(true);
         }
     }
-    // A host with nothing but a loopback interface reaches the other nodes through the loopback interface.
+    // A host with nothing but a loopback interface reaches the other nodes through the loopback
+    // interface.
     Ok(links.is_empty())
 }
 
-/// Returns the interface of an address if that is known and leads to a network; otherwise all such interfaces that have an address.
+/// Returns the interface of an address if that is known and leads to a network; otherwise all such
+/// interfaces that have an address.
 fn links_for(spec: Option<&AddressSpec>, table: &Interfaces) -> BTreeSet<u32> {
     let place = spec.and_then(|spec| Place::find(spec, table).ok());
-    // An interface that is down doesn't count: it has no carrier until the resource's start brings it up.
+    // An interface that is down doesn't count: it has no carrier until the resource's start brings
+    // it up.
     let is_usable = |index: &u32| {
         table
             .links

@@ -1,8 +1,10 @@
-//! Announces a held address again when clients may have learnt another host's MAC for it (RFC 5227 section 2.4; the same for IPv6).
+//! Announces a held address again when clients may have learnt another host's MAC for it (RFC 5227
+//! section 2.4; the same for IPv6).
 //!
-//! One cause is a conflicting frame, which this host sees. The other is a former holder that was suspended, and on resuming answers the ARP
-//! requests that waited in its queue. Only the asking client sees such an answer. So the address is also announced on a schedule
-//! ([`super::reclaim`]) while such a machine may resume.
+//! One cause is a conflicting frame, which this host sees. The other is a former holder that was
+//! suspended, and on resuming answers the ARP requests that waited in its queue. Only the asking
+//! client sees such an answer. So the address is also announced on a schedule ([`super::reclaim`])
+//! while such a machine may resume.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -15,8 +17,8 @@ use super::error::AddressError;
 use super::held::HeldAddress;
 use super::owner::Claims;
 
-/// Least time between two defences, so that two hosts that both have the address don't answer each other without pause
-/// (`DEFEND_INTERVAL` in the RFC).
+/// Least time between two defences, so that two hosts that both have the address don't answer each
+/// other without pause (`DEFEND_INTERVAL` in the RFC).
 const DEFEND_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Defends an address for as long as it is held.
@@ -37,7 +39,8 @@ pub(super) async fn defend(shared: Arc<HeldAddress>) {
                 shared.reclaim_at_once();
             }
             () = sleep_until(next.unwrap_or(defend_at)), if next.is_some() => {
-                // This host may itself have been suspended. So it only announces if its lease was renewed since the last announcement.
+                // This host may itself have been suspended. So it only announces if its lease was
+                // renewed since the last announcement.
                 let last = std::mem::replace(&mut lease, shared.lock().until());
                 shared.reclaim.send_if_modified(|series| {
                     *series = series.and_then(|series| series.remainder(Instant::now()));
@@ -55,7 +58,8 @@ pub(super) async fn defend(shared: Arc<HeldAddress>) {
     }
 }
 
-/// Starts listening for other hosts that claim the address. Returns `None` if the address isn't held, or listening fails.
+/// Starts listening for other hosts that claim the address. Returns `None` if the address isn't
+/// held, or listening fails.
 async fn listen(shared: &HeldAddress) -> Option<Claims> {
     let (ip, place) = (shared.spec.ip, shared.lock().place.clone()?);
     let claims = Claims::open(ip, &place).await;

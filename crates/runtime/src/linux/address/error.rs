@@ -1,6 +1,7 @@
 //! [`AddressError`]: why a floating address could not be acquired.
 //!
-//! `resource` converts these errors to OCF exit codes, and their text becomes the reason that `ringwright status` shows.
+//! `resource` converts these errors to OCF exit codes, and their text becomes the reason that
+//! `ringwright status` shows.
 
 use std::fmt;
 use std::io;

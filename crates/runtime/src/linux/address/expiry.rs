@@ -1,8 +1,10 @@
-//! The two ways in which the kernel can end the lease of an address, and the kernel requests for each.
+//! The two ways in which the kernel can end the lease of an address, and the kernel requests for
+//! each.
 //!
-//! With [`Expiry::Exact`], the packet filter (`filter`) silences the address when the lease ends. The address also has a lifetime in the
-//! kernel, somewhat longer than the lease, after which it is removed. With [`Expiry::Seconds`] there is only the lifetime, which must end
-//! before the lease does (`lifetime`). `held` calls this module.
+//! With [`Expiry::Exact`], the packet filter (`filter`) silences the address when the lease ends.
+//! The address also has a lifetime in the kernel, somewhat longer than the lease, after which it is
+//! removed. With [`Expiry::Seconds`] there is only the lifetime, which must end before the lease
+//! does (`lifetime`). `held` calls this module.
 
 use std::io;
 use std::net::IpAddr;
@@ -19,38 +21,46 @@ use super::spec::AddressSpec;
 use super::{filter, redirected};
 use crate::linux::interfaces::Lifetime;
 
-/// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease that grows by more needs a new one.
+/// The least time by which an address's lifetime outlasts its exact lease when it is set. A lease
+/// that grows by more needs a new one.
 pub(super) const LIFETIME_MARGIN: Duration = Duration::from_millis(500);
 
 /// While the guard process runs, the time by which a new lifetime outlasts the lease.
 const GUARDED_MARGIN: Duration = Duration::from_secs(45);
-/// While the guard process runs, a lifetime is left alone if it outlasts the lease by a time in this range. So it is renewed every 35 s.
+/// While the guard process runs, a lifetime is left alone if it outlasts the lease by a time in
+/// this range. So it is renewed every 35 s.
 const GUARDED_MARGINS: Range<Duration> = Duration::from_secs(10)..Duration::from_secs(57);
 
-/// The precision with which the kernel ends address leases, even if the process that held them is gone.
+/// The precision with which the kernel ends address leases, even if the process that held them is
+/// gone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Expiry {
-    /// To some hundredths of a second: the packet filter silences an address whose lease has expired, and the address is removed
-    /// by the [guard](super::enable_guard), or without a guard within the next seconds. Needs `nf_tables` with ARP support, and Linux 5.3.
+    /// To some hundredths of a second: the packet filter silences an address whose lease has
+    /// expired, and the address is removed by the [guard](super::enable_guard), or without a guard
+    /// within the next seconds. Needs `nf_tables` with ARP support, and Linux 5.3.
     Exact,
-    /// By the lifetime of the address alone: whole seconds, rounded down, minus one second by which the kernel may be late.
+    /// By the lifetime of the address alone: whole seconds, rounded down, minus one second by which
+    /// the kernel may be late.
     #[default]
     Seconds,
 }
 
 impl Expiry {
-    /// Returns the best precision that this kernel supports and, if that isn't [`Self::Exact`], the reason. Blocks for a few
-    /// system calls, and leaves the tables `ringwright` in `nf_tables`, which do nothing until an address is leased. Removes addresses
-    /// that an earlier process has left here, and whose exact leases have ended.
+    /// Returns the best precision that this kernel supports and, if that isn't [`Self::Exact`], the
+    /// reason. Blocks for a few system calls, and leaves the tables `ringwright` in `nf_tables`,
+    /// which do nothing until an address is leased. Removes addresses that an earlier process has
+    /// left here, and whose exact leases have ended.
     #[must_use]
     pub fn probe() -> (Self, Option<io::Error>) {
         let mut left = kernel::all_addresses().unwrap_or_default();
-        // An address without a lease has to stay, whatever a saved copy of the tables says about it.
+        // An address without a lease has to stay, whatever a saved copy of the tables says about
+        // it.
         left.retain(|it| it.protocol == PROTOCOL && it.lifetime == Lifetime::Limited);
         if let Err(error) = filter::set_up(&left.iter().map(|it| it.ip).collect::<Vec<_>>()) {
             return (Self::Seconds, Some(error));
         }
-        // If the tables were flushed while neither a holder nor a guard ran, nothing else silences these addresses.
+        // If the tables were flushed while neither a holder nor a guard ran, nothing else silences
+        // these addresses.
         left.retain(|it| filter::is_leased(it.ip).is_ok_and(|is_leased| !is_leased));
         for it in left {
             let removed = kernel::remove(it.ip, it.link, it.prefix_len);
@@ -88,7 +98,8 @@ impl Expiry {
         kernel::set(spec, place, valid, known).map(|()| SetOutcome::Done)
     }
 
-    /// Returns true if another host may have taken over since this lease was given, because it has expired or was revoked.
+    /// Returns true if another host may have taken over since this lease was given, because it has
+    /// expired or was revoked.
     pub(super) fn may_be_taken_over(self, lease: Lease<Instant>) -> io::Result<bool> {
         Ok(lease.until <= Instant::now() || self == Self::Exact && filter::is_revoked(lease)?)
     }
@@ -101,7 +112,8 @@ impl Expiry {
         }
     }
 
-    /// Removes the packet filter's entries for an address that is gone. `place` is where it was, if it was added.
+    /// Removes the packet filter's entries for an address that is gone. `place` is where it was, if
+    /// it was added.
     pub(super) fn forget(self, ip: IpAddr, place: Option<&Place>) -> io::Result<()> {
         if self == Self::Seconds {
             return Ok(());
@@ -114,8 +126,9 @@ impl Expiry {
     }
 }
 
-/// Gives an address with an exact lease a new lifetime, unless the lifetime that ends at `end` will do. Returns the lifetime's end.
-/// Without the guard a lifetime is short, so that the address of a killed process doesn't linger.
+/// Gives an address with an exact lease a new lifetime, unless the lifetime that ends at `end` will
+/// do. Returns the lifetime's end. Without the guard a lifetime is short, so that the address of a
+/// killed process doesn't linger.
 pub(super) fn fit_lifetime(
     spec: &AddressSpec,
     place: &Place,
@@ -141,8 +154,9 @@ fn lifetime(until: Instant) -> u32 {
     lifetime_after_lease(until.saturating_duration_since(Instant::now()))
 }
 
-/// Returns a lifetime in whole seconds that outlasts an exact lease by half a second to one and a half. If it were shorter, a
-/// process that is paused for a moment would lose an address that it may still hold. The kernel ends it up to 1/4 s early.
+/// Returns a lifetime in whole seconds that outlasts an exact lease by half a second to one and a
+/// half. If it were shorter, a process that is paused for a moment would lose an address that it
+/// may still hold. The kernel ends it up to 1/4 s early.
 fn lifetime_after_lease(left: Duration) -> u32 {
     let whole = (left + LIFETIME_MARGIN).as_secs() + 1;
     u32::try_from(whole).unwrap_or(FOREVER - 1)

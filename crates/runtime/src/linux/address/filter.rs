@@ -1,17 +1,21 @@
-//! Packet filter rules that silence an address once its lease expires, precise to a hundredth of a second.
+//! Packet filter rules that silence an address once its lease expires, precise to a hundredth of a
+//! second.
 //!
-//! The kernel counts address lifetimes in whole seconds and may be a second late. Its packet filter is exact. A leased address is
-//! in two sets of the table `ringwright`: in `leased` until the lease expires, and in `floating` for as long after that as the
-//! kernel may keep the address. An address that is in `floating` but not in `leased` neither receives nor sends anything: no ARP,
-//! no neighbour discovery, no packets, not even packets that the host translates and forwards. Both entries expire on their own, whatever
-//! happens to this process. A packet renews the entries ([`super::renewal`]); a transaction only renews them if the packet fails.
+//! The kernel counts address lifetimes in whole seconds and may be a second late. Its packet filter
+//! is exact. A leased address is in two sets of the table `ringwright`: in `leased` until the lease
+//! expires, and in `floating` for as long after that as the kernel may keep the address. An address
+//! that is in `floating` but not in `leased` neither receives nor sends anything: no ARP, no
+//! neighbour discovery, no packets, not even packets that the host translates and forwards. Both
+//! entries expire on their own, whatever happens to this process. A packet renews the entries
+//! ([`super::renewal`]); a transaction only renews them if the packet fails.
 //!
-//! Another host of the same cluster and network can also revoke a lease ([`mod@super::revoke`]). Whatever happens to this process,
-//! the rules themselves answer two requests and add an entry to the set `revoked`. While that entry exists, every address in
-//! `floating` is silent.
+//! Another host of the same cluster and network can also revoke a lease ([`mod@super::revoke`]).
+//! Whatever happens to this process, the rules themselves answer two requests and add an entry to
+//! the set `revoked`. While that entry exists, every address in `floating` is silent.
 //!
-//! Other programs may delete the tables, or load a saved copy, which switches them off ([`super::rules`]). This process remembers
-//! what belongs in them, and builds them anew before it next relies on them.
+//! Other programs may delete the tables, or load a saved copy, which switches them off
+//! ([`super::rules`]). This process remembers what belongs in them, and builds them anew before it
+//! next relies on them.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -38,12 +42,14 @@ const REQUEST: Duration = Duration::from_millis(20);
 const PACKET: Duration = Duration::from_millis(5);
 /// Length of a kernel clock tick.
 const TICK: Duration = Duration::from_millis(10);
-/// Time for which an address stays silent after its lease: longer than the kernel may keep the address.
+/// Time for which an address stays silent after its lease: longer than the kernel may keep the
+/// address.
 pub(super) const LINGER: Duration = Duration::from_mins(1);
 
 /// The contents that the tables should have.
 struct Filter {
-    /// The secrets that revoke this host's leases, derived from its current revocation nonce; `None` if they can't be revoked.
+    /// The secrets that revoke this host's leases, derived from its current revocation nonce;
+    /// `None` if they can't be revoked.
     words: Option<RevocationSecrets>,
     /// The lease of each address that has entries in the tables.
     leases: BTreeMap<IpAddr, GrantedLease>,
@@ -60,7 +66,8 @@ struct GrantedLease {
     is_revoked: bool,
 }
 
-/// Locked during each transaction, and so for as long as another program keeps the packet filter busy.
+/// Locked during each transaction, and so for as long as another program keeps the packet filter
+/// busy.
 static FILTER: Mutex<Filter> = Mutex::new(Filter {
     words: None,
     leases: BTreeMap::new(),
@@ -89,8 +96,9 @@ fn renewals() -> MutexGuard<'static, Renewals> {
     RENEWALS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Creates the tables in advance, so that the first lease doesn't have to wait, and to find out whether the kernel supports them.
-/// `left` are the addresses that an earlier process left here, which must fall silent whatever version has made the tables.
+/// Creates the tables in advance, so that the first lease doesn't have to wait, and to find out
+/// whether the kernel supports them. `left` are the addresses that an earlier process left here,
+/// which must fall silent whatever version has made the tables.
 pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     let mut filter = filter();
     for &ip in left {
@@ -124,7 +132,8 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     Ok(())
 }
 
-/// Replaces the secrets with which other hosts can revoke this host's leases. A revocation by the previous secrets stays in force.
+/// Replaces the secrets with which other hosts can revoke this host's leases. A revocation by the
+/// previous secrets stays in force.
 pub fn allow_revocation(words: Option<RevocationSecrets>) -> io::Result<()> {
     let mut filter = filter();
     let checked = filter.check();
@@ -133,7 +142,8 @@ pub fn allow_revocation(words: Option<RevocationSecrets>) -> io::Result<()> {
     filter.write_rules()
 }
 
-/// Allows traffic for an address until its lease ends, unless all leases were revoked after this one was given.
+/// Allows traffic for an address until its lease ends, unless all leases were revoked after this
+/// one was given.
 pub(super) fn lease(ip: IpAddr, lease: Lease<Instant>) -> io::Result<SetOutcome> {
     let mut filter = filter();
     if filter.check()? && !filter.has_revoked(lease) {
@@ -153,12 +163,14 @@ pub(super) fn is_revoked(lease: Lease<Instant>) -> io::Result<bool> {
     Ok(filter.has_revoked(lease))
 }
 
-/// Extends a valid lease towards `until` without a transaction. Returns false if that has failed; [`renew`] then has to be called.
+/// Extends a valid lease towards `until` without a transaction. Returns false if that has failed;
+/// [`renew`] then has to be called.
 pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     if !is_in_force()? {
         return Ok(false);
     }
-    // The lock keeps another thread's renewal, with an earlier end, from overtaking this renewal and shortening the lease.
+    // The lock keeps another thread's renewal, with an earlier end, from overtaking this renewal
+    // and shortening the lease.
     let mut renewals = renewals();
     let until = renewals.ends.get(&ip).map_or(until, |end| until.max(*end));
     let sent = Instant::now();
@@ -185,7 +197,8 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
         .timeouts
         .is_some_and(|timeouts| timeouts.is_close_fit(left))
     {
-        // The lease has become longer than any timeout. Further packets keep it alive until the rules have been changed.
+        // The lease has become longer than any timeout. Further packets keep it alive until the
+        // rules have been changed.
         fit_timeouts_later(left);
     }
     // Renewals come 16 times in a lease. After a much shorter timeout, the next one may be too
@@ -193,7 +206,8 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     Ok(left <= timeout * 8)
 }
 
-/// Makes another thread write rules for leases with this much time left, and then give each lease all of its time.
+/// Makes another thread write rules for leases with this much time left, and then give each lease
+/// all of its time.
 fn fit_timeouts_later(left: Duration) {
     static IS_QUEUED: AtomicBool = AtomicBool::new(false);
     if IS_QUEUED.swap(true, Ordering::Relaxed) {
@@ -270,7 +284,8 @@ pub(super) fn is_leased(ip: IpAddr) -> io::Result<bool> {
     Ok(is_in_force()? && exists(Family::Inet, &element(LEASED, ip, None))?)
 }
 
-/// Ends the silence of an address that another process has leased, and that is gone. Fails if the address has a new lease.
+/// Ends the silence of an address that another process has leased, and that is gone. Fails if the
+/// address has a new lease.
 pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
     let mut batch = Batch::new();
     for &family in families(ip) {
@@ -291,14 +306,16 @@ impl Filter {
         self.revoked.is_some_and(|at| lease.since <= at + TICK)
     }
 
-    /// Takes note of a revocation, and repairs the tables. Returns true if a revocation silences every leased address.
+    /// Takes note of a revocation, and repairs the tables. Returns true if a revocation silences
+    /// every leased address.
     fn check(&mut self) -> io::Result<bool> {
         for (ip, end) in std::mem::take(&mut renewals().ends) {
             self.leases
                 .entry(ip)
                 .and_modify(|it| it.until = it.until.max(end));
         }
-        // `revoked` is read first and the tables are checked afterwards, so that an entry from a restored firewall dump is never believed.
+        // `revoked` is read first and the tables are checked afterwards, so that an entry from a
+        // restored firewall dump is never believed.
         let revoked = revoked_at(ALL)?;
         if !is_original()? {
             return self.build().map(|()| false);
@@ -315,7 +332,8 @@ impl Filter {
         }
     }
 
-    /// Replaces the tables. Leases that were revoked or have expired stay silent, and revocation secrets that were used are left out.
+    /// Replaces the tables. Leases that were revoked or have expired stay silent, and revocation
+    /// secrets that were used are left out.
     fn build(&mut self) -> io::Result<()> {
         if let Some(used) = self
             .words
@@ -331,7 +349,8 @@ impl Filter {
         renewals().timeouts = None;
         for family in FAMILIES {
             add_table(&mut batch, family);
-            // The rules for revocation come last. A request must not be answered with a proof before all addresses are in the sets.
+            // The rules for revocation come last. A request must not be answered with a proof
+            // before all addresses are in the sets.
             add_rules(&mut batch, family, None);
         }
         for (&ip, granted) in self.leases.iter().filter(|(_, it)| !is_valid(it)) {
@@ -359,7 +378,8 @@ impl Filter {
         batch.send()
     }
 
-    /// Gives an address a lease in the tables that ends no later than `until`. With `renew`, its last lease must still be valid.
+    /// Gives an address a lease in the tables that ends no later than `until`. With `renew`, its
+    /// last lease must still be valid.
     fn set(&mut self, ip: IpAddr, until: Instant, mut renew: bool) -> io::Result<SetOutcome> {
         let mut allowed = REQUEST;
         loop {
@@ -380,7 +400,8 @@ impl Filter {
                 self.leases.insert(ip, GrantedLease { until, is_revoked });
                 return Ok(SetOutcome::Done);
             }
-            // This process was stopped or the kernel was busy before the time began to count, so the lease is too long.
+            // This process was stopped or the kernel was busy before the time began to count, so
+            // the lease is too long.
             (renew, allowed) = (true, allowed * 2);
         }
     }
@@ -392,12 +413,14 @@ fn ends_by(ip: IpAddr, until: Instant) -> io::Result<bool> {
     Ok(left.is_some_and(|left| Instant::now() + left + TICK <= until))
 }
 
-/// Returns true if the tables are as ringwright has made them, and no revocation silences their addresses.
+/// Returns true if the tables are as ringwright has made them, and no revocation silences their
+/// addresses.
 fn is_in_force() -> io::Result<bool> {
     Ok(revoked_at(ALL)?.is_none() && is_original()?)
 }
 
-/// Returns true if the tables are as ringwright has made them: neither deleted, nor restored from a dump (`nft list ruleset`).
+/// Returns true if the tables are as ringwright has made them: neither deleted, nor restored from a
+/// dump (`nft list ruleset`).
 fn is_original() -> io::Result<bool> {
     for family in FAMILIES {
         let has = |key: &[u8]| exists(family, &Attribute::element(TABLE, RESTORED, key, None));
@@ -469,10 +492,12 @@ fn add_renewal_rules(batch: &mut Batch, timeouts: Option<Timeouts>) {
     }
 }
 
-/// A request for the address in one set (its IPv4 or IPv6 variant), and how long the entry stays there.
+/// A request for the address in one set (its IPv4 or IPv6 variant), and how long the entry stays
+/// there.
 type Change = (MessageType, [&'static str; 2], Option<Duration>);
 
-/// Removes an entry that may not exist. The kernel refuses to delete a missing entry, so this adds it first.
+/// Removes an entry that may not exist. The kernel refuses to delete a missing entry, so this adds
+/// it first.
 fn remove_if_present(sets: [&'static str; 2]) -> [Change; 2] {
     [
         (MessageType::AddElement, sets, None),
@@ -485,8 +510,8 @@ fn mark_floating(time: Duration) -> Change {
     (MessageType::AddElement, FLOATING, Some(time))
 }
 
-/// Puts an address into `leased` for the time `left`, and into `floating` for [`LINGER`] longer, in one transaction. With `renew`, the
-/// transaction fails if the address's entries have expired.
+/// Puts an address into `leased` for the time `left`, and into `floating` for [`LINGER`] longer, in
+/// one transaction. With `renew`, the transaction fails if the address's entries have expired.
 fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     let before = if renew {
         let delete = |sets| (MessageType::DeleteElement, sets, None);
@@ -500,7 +525,8 @@ fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     ];
     let mut batch = Batch::new();
     add_changes(&mut batch, ip, &[&before[..], &after].concat());
-    // The rules for renewals take some milliseconds to write, so a start, for which clients wait, leaves them to the first renewal.
+    // The rules for renewals take some milliseconds to write, so a start, for which clients wait,
+    // leaves them to the first renewal.
     let fit = renewals()
         .timeouts
         .is_some_and(|timeouts| timeouts.is_close_fit(left));

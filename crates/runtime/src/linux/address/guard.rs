@@ -1,11 +1,14 @@
-//! The guard: a second process that removes addresses when their leases end, in case the process that holds them (the holder) is dead or
-//! paused.
+//! The guard: a second process that removes addresses when their leases end, in case the process
+//! that holds them (the holder) is dead or paused.
 //!
-//! The kernel notifies all listening programs whenever an address gets a new lifetime, which keeps some of them busy. So a lifetime should
-//! be long. But then a killed or stopped holder would leave its address behind for long: routing daemons would go on announcing it, and it
-//! would answer again if the packet filter's rules were flushed. The guard prevents both, and lifetimes are only long while it runs.
+//! The kernel notifies all listening programs whenever an address gets a new lifetime, which keeps
+//! some of them busy. So a lifetime should be long. But then a killed or stopped holder would leave
+//! its address behind for long: routing daemons would go on announcing it, and it would answer
+//! again if the packet filter's rules were flushed. The guard prevents both, and lifetimes are only
+//! long while it runs.
 //!
-//! The holder writes a line to the guard for each renewal: the address, its interface and prefix length, and the end of its lease.
+//! The holder writes a line to the guard for each renewal: the address, its interface and prefix
+//! length, and the end of its lease.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Write};
@@ -28,7 +31,8 @@ use super::{filter, redirected};
 /// The guard's name in lists of processes, by which it also recognises itself.
 const NAME: &str = "address-guard";
 
-/// The longest wait for a line while a lease runs. The kernel's timeouts for sockets may be late by an eighth of their length.
+/// The longest wait for a line while a lease runs. The kernel's timeouts for sockets may be late by
+/// an eighth of their length.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// True once the program has called [`enable_guard`].
@@ -41,10 +45,11 @@ fn running() -> MutexGuard<'static, Option<(Child, UnixStream)>> {
     RUNNING.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Lets this program start a copy of itself as a guard, with its first exact lease. The program's `main` must then begin by calling
-/// [`run_guard`] if [`is_guard`] returns true.
+/// Lets this program start a copy of itself as a guard, with its first exact lease. The program's
+/// `main` must then begin by calling [`run_guard`] if [`is_guard`] returns true.
 ///
-/// Without a guard, the lifetime of a leased address is renewed every second, and the kernel reports that to all programs.
+/// Without a guard, the lifetime of a leased address is renewed every second, and the kernel
+/// reports that to all programs.
 pub fn enable_guard() {
     IS_ENABLED.store(true, Ordering::Relaxed);
 }
@@ -61,7 +66,8 @@ fn monotonic() -> Duration {
     now.expect("Linux has a monotonic clock").into()
 }
 
-/// Starts the guard if it is enabled and doesn't run, and tells it of a lease. Returns false if there is no guard. Blocks.
+/// Starts the guard if it is enabled and doesn't run, and tells it of a lease. Returns false if
+/// there is no guard. Blocks.
 pub(super) fn start(ip: IpAddr, place: &Place, until: Instant) -> io::Result<bool> {
     if !IS_ENABLED.load(Ordering::Relaxed) || tell(ip, Some((place, until))) {
         return Ok(IS_ENABLED.load(Ordering::Relaxed));
@@ -86,7 +92,8 @@ pub(super) fn start(ip: IpAddr, place: &Place, until: Instant) -> io::Result<boo
     Ok(tell(ip, Some((place, until))))
 }
 
-/// Tells the guard when to remove an address, or that it shouldn't. Returns false if there is no guard. Never blocks.
+/// Tells the guard when to remove an address, or that it shouldn't. Returns false if there is no
+/// guard. Never blocks.
 pub(super) fn tell(ip: IpAddr, lease: Option<(&Place, Instant)>) -> bool {
     let mut running = running();
     let Some((process, input)) = &mut *running else {
@@ -110,7 +117,8 @@ pub(super) fn tell(ip: IpAddr, lease: Option<(&Place, Instant)>) -> bool {
     };
     let is_told = input.write_all(line.as_bytes()).is_ok();
     if !is_told {
-        // A guard that has missed a line would remove an address that is still held. No later line may reach it either.
+        // A guard that has missed a line would remove an address that is still held. No later line
+        // may reach it either.
         let _ = process.kill();
         let _ = input.shutdown(std::net::Shutdown::Both);
     }
@@ -143,7 +151,8 @@ fn parse(text: &str) -> Option<(IpAddr, Option<WatchedLease>)> {
     Some((words.first()?.parse().ok()?, watched))
 }
 
-/// Runs the guard, until the process that started it has ended and so have all of that process's leases.
+/// Runs the guard, until the process that started it has ended and so have all of that process's
+/// leases.
 ///
 /// # Errors
 /// Fails if standard input isn't the socket that the holder has passed on.
@@ -183,7 +192,8 @@ pub fn run_guard() -> io::Result<()> {
     Ok(())
 }
 
-/// Removes the addresses whose leases have ended. An address that can't be removed stays silent until its lifetime ends.
+/// Removes the addresses whose leases have ended. An address that can't be removed stays silent
+/// until its lifetime ends.
 fn remove_expired(leases: &mut BTreeMap<IpAddr, WatchedLease>, has_holder_ended: bool) {
     let now = monotonic();
     let expired = leases.extract_if(.., |_, watched| watched.end <= now);

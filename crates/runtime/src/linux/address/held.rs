@@ -1,8 +1,10 @@
-//! The state of one floating address in this process and in the kernel, and the code that keeps the two in sync. [`super::AddressLease`]
-//! and its background tasks share this state. Most functions here block on the kernel.
+//! The state of one floating address in this process and in the kernel, and the code that keeps the
+//! two in sync. [`super::AddressLease`] and its background tasks share this state. Most functions
+//! here block on the kernel.
 //!
-//! All changes to an address run one after the other on one thread. Only [`HeldAddress::extend`] runs concurrently with them. The ring's thread
-//! reads the state, so the state is never locked during a call that may block.
+//! All changes to an address run one after the other on one thread. Only [`HeldAddress::extend`]
+//! runs concurrently with them. The ring's thread reads the state, so the state is never locked
+//! during a call that may block.
 
 use std::io;
 use std::net::IpAddr;
@@ -27,10 +29,12 @@ use super::spec::AddressSpec;
 use super::{filter, guard};
 use crate::linux::interfaces::{Address, Carrier};
 
-/// How long to keep trying to put back an address that another program has removed, for example while its interface is created anew.
+/// How long to keep trying to put back an address that another program has removed, for example
+/// while its interface is created anew.
 const PUT_BACK_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Longest time between two checks of an address; other programs may have changed the addresses next to it.
+/// Longest time between two checks of an address; other programs may have changed the addresses
+/// next to it.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// One floating address, as its [`super::AddressLease`] and its background tasks share it.
@@ -40,7 +44,8 @@ pub(super) struct HeldAddress {
     pub(super) spec: AddressSpec,
     /// How the kernel ends the lease.
     pub(super) expiry: Expiry,
-    /// The hosts whose leases this host has revoked, and whose claims to the address therefore don't count.
+    /// The hosts whose leases this host has revoked, and whose claims to the address therefore
+    /// don't count.
     pub(super) revoked_hosts: RevokedHosts,
     /// The schedule of repeated announcements, if any are due.
     pub(super) reclaim: watch::Sender<Option<Reclaim>>,
@@ -65,11 +70,14 @@ pub(super) struct State {
     is_granted: bool,
     /// The guard knows of `lease`.
     is_guarded: bool,
-    /// When the lifetime that the kernel has for the address ends. Known whenever that lifetime may far outlast the lease.
+    /// When the lifetime that the kernel has for the address ends. Known whenever that lifetime may
+    /// far outlast the lease.
     lifetime_end: Option<Instant>,
-    /// Whether this host may be cut off without knowing, while another host still holds the address.
+    /// Whether this host may be cut off without knowing, while another host still holds the
+    /// address.
     pub(super) doubt: AnnouncementHold,
-    /// The start has succeeded. Before that, the kernel removes an IPv6 address if it finds a duplicate.
+    /// The start has succeeded. Before that, the kernel removes an IPv6 address if it finds a
+    /// duplicate.
     pub(super) is_acquired: bool,
     /// When the address was first found missing.
     missing: Option<Instant>,
@@ -79,8 +87,9 @@ pub(super) struct State {
     pub(super) tasks: Vec<AbortHandle>,
 }
 
-/// The reason to hold announcements back. A host that sends but doesn't receive would draw clients away from a healthy holder, so it
-/// announces only once until it has received a frame. The healthy holder then wins the clients back.
+/// The reason to hold announcements back. A host that sends but doesn't receive would draw clients
+/// away from a healthy holder, so it announces only once until it has received a frame. The healthy
+/// holder then wins the clients back.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum AnnouncementHold {
     /// There is no reason.
@@ -105,7 +114,8 @@ impl State {
         }
     }
 
-    /// Tells the guard process when the lease of `ip` now ends, or that there is none, and records whether the guard watches it.
+    /// Tells the guard process when the lease of `ip` now ends, or that there is none, and records
+    /// whether the guard watches it.
     fn tell_guard(&mut self, ip: IpAddr) {
         let lease = self.place.as_ref().zip(self.until());
         self.is_guarded = self.is_guarded && guard::tell(ip, lease) && lease.is_some();
@@ -160,8 +170,8 @@ impl HeldAddress {
         !self.is_over() && self.lock().place.is_some()
     }
 
-    /// Asks the kernel whether the address may be announced. A process that was paused doesn't know what happened to the address,
-    /// and its announcements bypass the packet filter.
+    /// Asks the kernel whether the address may be announced. A process that was paused doesn't know
+    /// what happened to the address, and its announcements bypass the packet filter.
     pub(super) async fn may_announce(shared: Arc<Self>) -> bool {
         let asked = blocking(move || {
             let ip = shared.spec.ip;
@@ -192,7 +202,8 @@ impl HeldAddress {
         announce(ip, &place, count, interval, wanted).await
     }
 
-    /// Returns true if an announcement has to be left out, because the interface has received nothing since the first one; see [`AnnouncementHold`].
+    /// Returns true if an announcement has to be left out, because the interface has received
+    /// nothing since the first one; see [`AnnouncementHold`].
     fn is_in_doubt(&self, link: u32) -> io::Result<bool> {
         let received = kernel::frames_received(link)?;
         let doubt = &mut self.lock().doubt;
@@ -204,7 +215,8 @@ impl HeldAddress {
         Ok(false)
     }
 
-    /// Begins a series of announcements now. It lasts at least as long as the series that it replaces.
+    /// Begins a series of announcements now. It lasts at least as long as the series that it
+    /// replaces.
     pub(super) fn reclaim_at_once(&self) {
         let new = Reclaim::at_once(Instant::now());
         self.reclaim
@@ -217,8 +229,9 @@ impl HeldAddress {
         state.over || state.until().is_some_and(|until| until <= Instant::now())
     }
 
-    /// Finds the interface for the address, brings it up, and returns it with whether the address is already there. If this returns
-    /// [`Presence::Free`], the caller still has to probe the network for another owner.
+    /// Finds the interface for the address, brings it up, and returns it with whether the address
+    /// is already there. If this returns [`Presence::Free`], the caller still has to probe the
+    /// network for another owner.
     pub(super) fn prepare(&self) -> Result<(Place, Presence), AddressError> {
         let ip = self.spec.ip;
         let table = kernel::interfaces()?;
@@ -252,7 +265,8 @@ impl HeldAddress {
         if ip.is_ipv4() {
             kernel::keep_secondaries(&place.name);
         }
-        // Without a carrier there is no host to probe; IPv6 does its own detection once there is one.
+        // Without a carrier there is no host to probe; IPv6 does its own detection once there is
+        // one.
         let carrier = table
             .links
             .get(&place.link)
@@ -298,14 +312,16 @@ impl HeldAddress {
         if over || self.expiry.grant(self.spec.ip, lease)? != SetOutcome::Done {
             return Err(AddressError::TooLate);
         }
-        // If the lease was extended meanwhile, the packet filter hears of that with the next renewal.
+        // If the lease was extended meanwhile, the packet filter hears of that with the next
+        // renewal.
         let mut state = self.lock();
         state.is_granted = true;
         Ok(state.until())
     }
 
-    /// Extends a valid exact lease, if that needs nothing but the packet filter. `renew` extends it in the filter, and returns true on
-    /// success. Returns `None` if the caller has to try a slower way of renewing.
+    /// Extends a valid exact lease, if that needs nothing but the packet filter. `renew` extends it
+    /// in the filter, and returns true on success. Returns `None` if the caller has to try a slower
+    /// way of renewing.
     pub(super) fn extend(
         &self,
         until: Instant,
@@ -335,7 +351,8 @@ impl HeldAddress {
         Ok(Some(Renewal::Renewed))
     }
 
-    /// Renews the lifetime of an address with an exact lease that ends at `until`, if it needs that. Returns the lifetime's end.
+    /// Renews the lifetime of an address with an exact lease that ends at `until`, if it needs
+    /// that. Returns the lifetime's end.
     fn fit_lifetime(&self, place: &Place, until: Instant) -> io::Result<Instant> {
         let (end, is_guarded) = {
             let state = self.lock();
@@ -374,7 +391,8 @@ impl HeldAddress {
             }
             Some(place) => {
                 if until < last {
-                    // Shorten the lifetime first. If it outlasted the entry that silences the address, the address would answer again.
+                    // Shorten the lifetime first. If it outlasted the entry that silences the
+                    // address, the address would answer again.
                     self.fit_lifetime(place, until)?;
                 }
                 filter::renew(self.spec.ip, until)
@@ -396,8 +414,8 @@ impl HeldAddress {
         }
     }
 
-    /// Keeps the address in the kernel. Returns when to call this again, or `None` if the address is no longer held or its lease
-    /// has no end.
+    /// Keeps the address in the kernel. Returns when to call this again, or `None` if the address
+    /// is no longer held or its lease has no end.
     pub(super) fn maintain(&self) -> io::Result<Option<Instant>> {
         let is_expired = self
             .lock()
@@ -416,8 +434,8 @@ impl HeldAddress {
         let (Some(until), Some(place)) = (until, place) else {
             return Ok(None);
         };
-        // Called for its side effect: it rebuilds the tables if the firewall was reloaded. With a long lease, the next renewal would be too
-        // late for that.
+        // Called for its side effect: it rebuilds the tables if the firewall was reloaded. With a
+        // long lease, the next renewal would be too late for that.
         self.expiry.is_over(self.spec.ip)?;
         let started = guard::start(self.spec.ip, &place, until);
         let until = {
@@ -439,8 +457,8 @@ impl HeldAddress {
         ))
     }
 
-    /// Puts the address back if another program has removed it, and moves it behind the host's own addresses. Returns false if it
-    /// is lost.
+    /// Puts the address back if another program has removed it, and moves it behind the host's own
+    /// addresses. Returns false if it is lost.
     pub(super) fn check_position(&self) -> io::Result<bool> {
         let place = {
             let state = self.lock();
@@ -451,7 +469,8 @@ impl HeldAddress {
         };
         let (ip, all) = (self.spec.ip, kernel::all_addresses()?);
         let is_here = match find(&all, ip, &place) {
-            // The host's own address must come first. Adding ours again puts it at the end of the interface's list.
+            // The host's own address must come first. Adding ours again puts it at the end of the
+            // interface's list.
             Some(ours) if precedes_own_address(ours, &all) => {
                 kernel::remove(ip, place.link, place.prefix_len)?;
                 info!(
@@ -461,7 +480,8 @@ impl HeldAddress {
                 self.add_again(&place)?
             }
             Some(_) => true,
-            // Another program has moved the address to another interface or prefix, so it is no longer ours.
+            // Another program has moved the address to another interface or prefix, so it is no
+            // longer ours.
             None if all.iter().any(|address| address.ip == ip) => false,
             None => self.put_back(place)?,
         };
@@ -470,15 +490,16 @@ impl HeldAddress {
         Ok(is_here)
     }
 
-    /// Adds the address again under its current lease, without probing. Returns false if the lease is too short or over.
+    /// Adds the address again under its current lease, without probing. Returns false if the lease
+    /// is too short or over.
     fn add_again(&self, place: &Place) -> io::Result<bool> {
         self.lock().lifetime_end = None;
         let until = self.lock().until();
         Ok(self.expiry.set(&self.spec, place, until, Presence::Free)? == SetOutcome::Done)
     }
 
-    /// Adds an address that is missing, if a valid lease shows that no other node has it. Returns false if it is lost, and an error
-    /// while another attempt may help.
+    /// Adds an address that is missing, if a valid lease shows that no other node has it. Returns
+    /// false if it is lost, and an error while another attempt may help.
     fn put_back(&self, place: Place) -> io::Result<bool> {
         let (ip, now) = (self.spec.ip, Instant::now());
         let (may, missing) = {
@@ -528,13 +549,15 @@ impl HeldAddress {
         {
             info!("{} is no longer on {}", self.spec.ip, place.name);
         }
-        // The guard is told only after the removal. If the removal has failed, the guard tries again.
+        // The guard is told only after the removal. If the removal has failed, the guard tries
+        // again.
         self.lock().tell_guard(self.spec.ip);
         self.expiry.forget(self.spec.ip, place.as_ref())
     }
 }
 
-/// Removes every entry of `ip` that ringwright has added, whether or not a lease knows about it. Blocks.
+/// Removes every entry of `ip` that ringwright has added, whether or not a lease knows about it.
+/// Blocks.
 pub(super) fn remove_ours(ip: IpAddr) -> io::Result<()> {
     for address in kernel::entries(ip)? {
         if address.protocol == PROTOCOL {

@@ -1,7 +1,8 @@
-//! The background task that keeps an address with an exact lease in the kernel. `lease` starts one for each such address.
+//! The background task that keeps an address with an exact lease in the kernel. `lease` starts one
+//! for each such address.
 //!
-//! The task renews the address's lifetime, and puts the address back when another program removes it, as network managers do when they
-//! restart.
+//! The task renews the address's lifetime, and puts the address back when another program removes
+//! it, as network managers do when they restart.
 
 use std::future::pending;
 use std::io;
@@ -19,13 +20,16 @@ use super::held::HeldAddress;
 use crate::linux::bpf::{Field, receive_only};
 use crate::linux::worker::ADDRESSES;
 
-/// Delay before retrying after the kernel refused to extend an address; allows for several attempts within the lifetime.
+/// Delay before retrying after the kernel refused to extend an address; allows for several attempts
+/// within the lifetime.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Time that a program gets to finish removing addresses. `ip address flush` fails if they return at once.
+/// Time that a program gets to finish removing addresses. `ip address flush` fails if they return
+/// at once.
 const REMOVAL_DELAY: Duration = Duration::from_millis(20);
 
-/// Maintains an exact lease until it expires, then removes the address. The kernel does whatever this task fails to do in time.
+/// Maintains an exact lease until it expires, then removes the address. The kernel does whatever
+/// this task fails to do in time.
 pub(super) async fn keep(shared: Arc<HeldAddress>) {
     let ip = shared.spec.ip;
     let removals = Removals::open();
@@ -68,13 +72,15 @@ impl Removals {
     fn open() -> io::Result<Self> {
         use nix::libc::{RTM_DELADDR, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR};
         let mut socket = Socket::new(NETLINK_ROUTE)?;
-        // Only removals may wake the task. The kernel also reports each renewed lifetime of each address.
+        // Only removals may wake the task. The kernel also reports each renewed lifetime of each
+        // address.
         let kind = u16::from_be_bytes(RTM_DELADDR.to_ne_bytes());
         receive_only(&socket, &[(Field::Half(4), kind.into())])?;
         let groups = (RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR).unsigned_abs();
         socket.bind(&SocketAddr::new(0, groups))?;
         socket.set_non_blocking(true)?;
-        // tokio doesn't support netlink sockets, but only uses `recv` of a UDP socket here, which works for both.
+        // tokio doesn't support netlink sockets, but only uses `recv` of a UDP socket here, which
+        // works for both.
         UdpSocket::from_std(socket.as_fd().try_clone_to_owned()?.into()).map(Self)
     }
 

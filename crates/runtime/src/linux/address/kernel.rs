@@ -1,4 +1,5 @@
-//! The individual kernel requests that floating addresses need. They block, so async code makes them with [`blocking`].
+//! The individual kernel requests that floating addresses need. They block, so async code makes
+//! them with [`blocking`].
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
@@ -59,7 +60,8 @@ pub(crate) enum Presence {
 pub(crate) enum SetOutcome {
     /// The address is set and will be gone by the requested end.
     Done,
-    /// Too little time was left, or it ran out during the request. The address is absent, or its lifetime is unchanged.
+    /// Too little time was left, or it ran out during the request. The address is absent, or its
+    /// lifetime is unchanged.
     TooLate,
     /// The lease has expired or was revoked.
     Gone,
@@ -106,7 +108,8 @@ pub(crate) fn broadcast_of(ip: IpAddr) -> io::Result<Option<Ipv4Addr>> {
     Ok(found.first().copied())
 }
 
-/// Reads the routes that determine the interface of a network: the connected ones for IPv4, all for IPv6, and those of loopback.
+/// Reads the routes that determine the interface of a network: the connected ones for IPv4, all for
+/// IPv6, and those of loopback.
 pub(crate) fn routes(ip: IpAddr) -> io::Result<Vec<Route>> {
     let mut message = RouteMessage::default();
     message.header.address_family = family(ip);
@@ -120,7 +123,8 @@ pub(crate) fn routes(ip: IpAddr) -> io::Result<Vec<Route>> {
     )
 }
 
-/// Converts the kernel's description of a route. Returns `None` for a route that [`routes`] leaves out.
+/// Converts the kernel's description of a route. Returns `None` for a route that [`routes`] leaves
+/// out.
 fn route(message: &RouteMessage, ip: IpAddr, loopback: bool) -> Option<Route> {
     let header = &message.header;
     let wanted = if loopback {
@@ -207,7 +211,8 @@ pub(crate) fn set_up(link: u32) -> io::Result<()> {
     netlink::change(RouteNetlinkMessage::SetLink(message), 0)
 }
 
-/// Keeps the other addresses of a network when its first one is removed; by default the kernel removes them too.
+/// Keeps the other addresses of a network when its first one is removed; by default the kernel
+/// removes them too.
 pub(crate) fn keep_secondaries(link: &str) {
     let path = format!("/proc/sys/net/ipv4/conf/{link}/promote_secondaries");
     if fs::read_to_string(&path).is_ok_and(|value| value.trim() == "1") {
@@ -230,7 +235,8 @@ pub(crate) fn set(
         let no_dad = spec.no_dad || known == Presence::Free;
         netlink::change(message(no_dad), NLM_F_EXCL | NLM_F_CREATE)?;
     }
-    // The flag only matters while the address is added. Clear it, so the address looks like one added by other tools.
+    // The flag only matters while the address is added. Clear it, so the address looks like one
+    // added by other tools.
     if known == Presence::Present || known == Presence::Free && spec.ip.is_ipv6() && !spec.no_dad {
         netlink::change(message(spec.no_dad), NLM_F_REPLACE | NLM_F_CREATE)?;
     }
@@ -247,10 +253,12 @@ pub(crate) fn set(
     Ok(())
 }
 
-/// Returns the route to the network of an IPv6 address that has a lifetime; `None` for other addresses.
+/// Returns the route to the network of an IPv6 address that has a lifetime; `None` for other
+/// addresses.
 ///
-/// All IPv6 addresses of a network share one route of the kernel, and the lifetime that was set last applies to it. So a leased address
-/// leaves that route alone, and has a route of its own, whose metric is higher than any usual one and differs between addresses.
+/// All IPv6 addresses of a network share one route of the kernel, and the lifetime that was set
+/// last applies to it. So a leased address leaves that route alone, and has a route of its own,
+/// whose metric is higher than any usual one and differs between addresses.
 fn own_route(ip: IpAddr, link: u32, prefix_len: u8) -> Option<RouteMessage> {
     let (IpAddr::V6(ip), ..128) = (ip, prefix_len) else {
         return None;
@@ -271,7 +279,8 @@ fn own_route(ip: IpAddr, link: u32, prefix_len: u8) -> Option<RouteMessage> {
     Some(route)
 }
 
-/// Like [`set`], with a lifetime chosen so that the address is gone by `until`; see [`super::lifetime`].
+/// Like [`set`], with a lifetime chosen so that the address is gone by `until`; see
+/// [`super::lifetime`].
 pub(crate) fn set_until(
     spec: &AddressSpec,
     place: &Place,

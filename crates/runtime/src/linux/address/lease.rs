@@ -1,7 +1,7 @@
 //! [`AddressLease`]: acquires, renews and releases one floating address.
 //!
-//! This is the async interface that `resource` uses. It passes the blocking work in `held` to the worker threads, and starts the background
-//! tasks in `keep` and `defend`.
+//! This is the async interface that `resource` uses. It passes the blocking work in `held` to the
+//! worker threads, and starts the background tasks in `keep` and `defend`.
 
 use std::future::ready;
 use std::io;
@@ -26,9 +26,10 @@ use crate::linux::worker::{ADDRESSES, FILTER, LEASES};
 
 /// A floating address that the kernel holds no longer than its lease allows.
 ///
-/// The kernel removes the address when the lease expires, with the precision given by [`Expiry`], whatever happens to this
-/// process. Addresses that ringwright has not added are never touched. They are recognised by another `IFA_PROTO` or, on kernels
-/// before Linux 5.18, by not being known to this lease.
+/// The kernel removes the address when the lease expires, with the precision given by [`Expiry`],
+/// whatever happens to this process. Addresses that ringwright has not added are never touched.
+/// They are recognised by another `IFA_PROTO` or, on kernels before Linux 5.18, by not being known
+/// to this lease.
 #[derive(Clone, Debug)]
 pub struct AddressLease {
     /// The address's state, which the background tasks also use.
@@ -36,8 +37,8 @@ pub struct AddressLease {
 }
 
 impl AddressLease {
-    /// Creates a lease that is yet to be acquired, but can already be renewed. With `None`, the address stays until it is
-    /// released, as with Pacemaker.
+    /// Creates a lease that is yet to be acquired, but can already be renewed. With `None`, the
+    /// address stays until it is released, as with Pacemaker.
     #[must_use]
     pub fn new(spec: AddressSpec, lease: Option<Lease<Instant>>, expiry: Expiry) -> Self {
         AddressLease::with_revoked_hosts(RevokedHosts::default(), spec, lease, expiry)
@@ -56,8 +57,8 @@ impl AddressLease {
         }
     }
 
-    /// Replaces the lease, or removes it, before the address is acquired again. Returns false if the address is already released
-    /// or lost.
+    /// Replaces the lease, or removes it, before the address is acquired again. Returns false if
+    /// the address is already released or lost.
     pub(super) fn reopen(&self, lease: Option<Lease<Instant>>) -> bool {
         self.shared.reopen(lease)
     }
@@ -73,10 +74,12 @@ impl AddressLease {
         &self.shared.spec
     }
 
-    /// Acquires the address: finds its interface, checks whether another host has it, adds it and announces it.
+    /// Acquires the address: finds its interface, checks whether another host has it, adds it and
+    /// announces it.
     ///
-    /// An address that ringwright added earlier, for example one left by a killed process, is taken over with the new end. By
-    /// `deadline` this has either succeeded, or failed and left nothing behind.
+    /// An address that ringwright added earlier, for example one left by a killed process, is taken
+    /// over with the new end. By `deadline` this has either succeeded, or failed and left nothing
+    /// behind.
     pub async fn acquire(&self, deadline: Instant) -> Result<(), AddressError> {
         let taken = timeout_at(deadline, self.try_acquire(deadline)).await;
         let mut result = taken.unwrap_or(Err(AddressError::TimedOut(self.shared.spec.ip)));
@@ -97,7 +100,8 @@ impl AddressLease {
         result
     }
 
-    /// Returns true if the lease has expired or was revoked, so that another host may have the address now.
+    /// Returns true if the lease has expired or was revoked, so that another host may have the
+    /// address now.
     pub(super) async fn may_be_taken_over(&self) -> Result<bool, AddressError> {
         let shared = self.shared.clone();
         let lease = shared.lock().lease;
@@ -136,8 +140,8 @@ impl AddressLease {
             self.wait_for_duplicate_detection(&place, deadline).await?;
         }
         self.announce().await?;
-        // For an inherited address, probe only after announcing it, because clients are waiting. No other host had it until now, or
-        // the last holder would have noticed the conflict too.
+        // For an inherited address, probe only after announcing it, because clients are waiting. No
+        // other host had it until now, or the last holder would have noticed the conflict too.
         if must_probe && inherited {
             let may = || HeldAddress::may_announce(self.shared.clone());
             probe(ip, &place, probes, &self.shared.revoked_hosts, may).await?;
@@ -181,7 +185,8 @@ impl AddressLease {
         self.shared.lock().tasks.push(task);
     }
 
-    /// Announces the address once, and then sends the remaining announcements, in the background if `arp_bg` says so.
+    /// Announces the address once, and then sends the remaining announcements, in the background if
+    /// `arp_bg` says so.
     async fn announce(&self) -> Result<(), AddressError> {
         HeldAddress::announce(&self.shared, 1).await?;
         let (spec, shared) = (&self.shared.spec, self.shared.clone());
@@ -226,8 +231,8 @@ impl AddressLease {
         HeldAddress::announce(&self.shared, count).await
     }
 
-    /// Fails with [`AddressError::Duplicate`] if another host on the network also has the address. Both keep it: neither can tell
-    /// which one owns it.
+    /// Fails with [`AddressError::Duplicate`] if another host on the network also has the address.
+    /// Both keep it: neither can tell which one owns it.
     pub(super) async fn check_rivals(&self) -> Result<(), AddressError> {
         let place = self.shared.lock().place.clone();
         let Some(place) = place.filter(|_| self.shared.spec.probes.count > 0) else {
@@ -238,16 +243,19 @@ impl AddressLease {
         probe_held(ip, &place, revoked_hosts, may).await
     }
 
-    /// Moves the end of the lease to `until`, later or earlier, counted from the last evidence of a live quorate ring. Even if the
-    /// call is delayed, the address is never held longer than that, and one whose lease has expired is never brought back. An address that
-    /// was acquired without a lease is reported as [`Renewal::Lost`], and stays.
+    /// Moves the end of the lease to `until`, later or earlier, counted from the last evidence of a
+    /// live quorate ring. Even if the call is delayed, the address is never held longer than that,
+    /// and one whose lease has expired is never brought back. An address that was acquired without
+    /// a lease is reported as [`Renewal::Lost`], and stays.
     ///
-    /// With [`Expiry::Seconds`] there is one exception, as the kernel has no request that means "only if it exists". A process
-    /// that is stopped between reading the clock and the system call until the lease has expired adds the address when it
-    /// resumes, and removes it immediately afterwards.
+    /// With [`Expiry::Seconds`] there is one exception, as the kernel has no request that means
+    /// "only if it exists". A process that is stopped between reading the clock and the system call
+    /// until the lease has expired adds the address when it resumes, and removes it immediately
+    /// afterwards.
     pub async fn renew(&self, until: Instant) -> Renewal {
-        // There are three ways to renew: a packet to the packet filter, a transaction of the filter, and rtnetlink. Each is slower than the
-        // one before, and can be held up by more programs.
+        // There are three ways to renew: a packet to the packet filter, a transaction of the
+        // filter, and rtnetlink. Each is slower than the one before, and can be held up by more
+        // programs.
         let renewed = async {
             let [first, second, third] = [(); 3].map(|()| self.shared.clone());
             let by_packet = move || first.extend(until, filter::renew_by_packet);
@@ -272,7 +280,8 @@ impl AddressLease {
         self.shared.lock().until()
     }
 
-    /// Puts the address back or reorders it if necessary, and returns its interface and prefix if it is still held. Blocks.
+    /// Puts the address back or reorders it if necessary, and returns its interface and prefix if
+    /// it is still held. Blocks.
     pub(super) fn check_position(&self) -> io::Result<Option<Place>> {
         let is_held = self.shared.check_position()? && self.is_held();
         Ok(self.shared.lock().place.clone().filter(|_| is_held))

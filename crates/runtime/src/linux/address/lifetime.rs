@@ -1,12 +1,15 @@
 //! Converts the end of a lease to the lifetime in seconds that the kernel is given.
 //!
-//! The kernel stores a lifetime as whole seconds from the moment it processed the request, and looks for expired addresses with a
-//! timer that it rounds (`net/ipv4/devinet.c: check_lifetime`, `net/ipv6/addrconf.c: addrconf_verify_rtnl`). With
+//! The kernel stores a lifetime as whole seconds from the moment it processed the request, and
+//! looks for expired addresses with a timer that it rounds (`net/ipv4/devinet.c: check_lifetime`,
+//! `net/ipv6/addrconf.c: addrconf_verify_rtnl`). With
 //!
-//! * `b` the clock just before the request, `k` the moment the kernel processed it, `a` the clock just after: `b <= k <= a`,
+//! * `b` the clock just before the request, `k` the moment the kernel processed it, `a` the clock
+//!   just after: `b <= k <= a`,
 //! * `v` the requested whole seconds,
-//! * `s` = [`KERNEL_SLACK`] = 1 s, the most by which the timer may be late: it waits at least `ADDRCONF_TIMER_FUZZ_MAX` = 1 s
-//!   after its last run, and rounds its next one by at most `ADDRCONF_TIMER_FUZZ` = 1/4 s,
+//! * `s` = [`KERNEL_SLACK`] = 1 s, the most by which the timer may be late: it waits at least
+//!   `ADDRCONF_TIMER_FUZZ_MAX` = 1 s after its last run, and rounds its next one by at most
+//!   `ADDRCONF_TIMER_FUZZ` = 1/4 s,
 //!
 //! the address is gone at `k + v + s` at the latest. It must be gone by `until`, so
 //!
@@ -15,9 +18,10 @@
 //! a + v + s <= until                            else the request took too long: ask again with what is left, or remove
 //! ```
 //!
-//! The first line is sufficient if the kernel processed the request at once. The second line covers a process that was stopped,
-//! or a kernel that was blocked, in between: see [`expires_in_time`]. `b`, `k` and `a` are read from one monotonic clock which, like
-//! the kernel's ticks, stops while the machine is suspended. The calculation ignores the delay between the kernel's timer firing
+//! The first line is sufficient if the kernel processed the request at once. The second line covers
+//! a process that was stopped, or a kernel that was blocked, in between: see [`expires_in_time`].
+//! `b`, `k` and `a` are read from one monotonic clock which, like the kernel's ticks, stops while
+//! the machine is suspended. The calculation ignores the delay between the kernel's timer firing
 //! and its worker running, which depends on load.
 
 use std::time::Duration;
@@ -33,7 +37,8 @@ pub const LEASE_MIN: Duration = Duration::from_secs(2);
 /// An unlimited lifetime, in the kernel's seconds.
 pub(crate) const FOREVER: u32 = u32::MAX;
 
-/// Returns the lifetime to request at `before` so that the address is gone by `until`; `None` if less than one second is left.
+/// Returns the lifetime to request at `before` so that the address is gone by `until`; `None` if
+/// less than one second is left.
 pub(crate) fn lifetime_seconds(before: Instant, until: Instant) -> Option<u32> {
     let left = until
         .checked_duration_since(before)?
@@ -43,8 +48,8 @@ pub(crate) fn lifetime_seconds(before: Instant, until: Instant) -> Option<u32> {
     (left >= 1).then_some(left.min(FOREVER - 1))
 }
 
-/// Returns true if an address with a lifetime of `seconds` is gone by `until`, no matter when before `after` the kernel processed
-/// the request.
+/// Returns true if an address with a lifetime of `seconds` is gone by `until`, no matter when
+/// before `after` the kernel processed the request.
 pub(crate) fn expires_in_time(after: Instant, seconds: u32, until: Instant) -> bool {
     after + Duration::from_secs(seconds.into()) + KERNEL_SLACK <= until
 }

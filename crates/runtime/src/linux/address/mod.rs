@@ -1,10 +1,13 @@
-//! Floating IP addresses, which move between hosts. This module replaces the script `ocf:heartbeat:IPaddr2`.
+//! Floating IP addresses, which move between hosts. This module replaces the script
+//! `ocf:heartbeat:IPaddr2`.
 //!
-//! A host holds an address on a lease, which the node renews while it is part of a quorate ring. When the lease expires, the kernel
-//! silences or removes the address even if this process is dead or paused. Another host can therefore take over without fencing.
+//! A host holds an address on a lease, which the node renews while it is part of a quorate ring.
+//! When the lease expires, the kernel silences or removes the address even if this process is dead
+//! or paused. Another host can therefore take over without fencing.
 //!
-//! [`AddressExecutor`] carries out the resource manager's actions. [`AddressLease`] holds one address, described by an [`AddressSpec`].
-//! [`Expiry`] is the precision with which the kernel ends a lease.
+//! [`AddressExecutor`] carries out the resource manager's actions. [`AddressLease`] holds one
+//! address, described by an [`AddressSpec`]. [`Expiry`] is the precision with which the kernel ends
+//! a lease.
 
 mod announce;
 mod arp;

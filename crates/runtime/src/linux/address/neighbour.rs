@@ -1,6 +1,8 @@
-//! The messages of IPv6 neighbour discovery, which is IPv6's counterpart of ARP (RFC 4861, RFC 4862 section 5.4).
+//! The messages of IPv6 neighbour discovery, which is IPv6's counterpart of ARP (RFC 4861, RFC 4862
+//! section 5.4).
 //!
-//! `owner` uses them to find another owner of an address, and `announce` to announce this host as the owner.
+//! `owner` uses them to find another owner of an address, and `announce` to announce this host as
+//! the owner.
 
 use std::io;
 use std::net::{Ipv6Addr, SocketAddrV6};
@@ -13,8 +15,8 @@ use super::packet::checksum;
 /// The multicast address of all nodes on the link.
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 
-/// Hop limit of all neighbour discovery messages: routers don't forward them, and receivers drop any other value (RFC 4861
-/// section 7.1.2).
+/// Hop limit of all neighbour discovery messages: routers don't forward them, and receivers drop
+/// any other value (RFC 4861 section 7.1.2).
 const HOP_LIMIT: u8 = 255;
 const ICMPV6: u8 = 58;
 const SOLICITATION: u8 = 135;
@@ -27,7 +29,8 @@ pub(crate) fn open() -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Builds the neighbour solicitation frame for `ip` from an unspecified source address, as used by duplicate address detection.
+/// Builds the neighbour solicitation frame for `ip` from an unspecified source address, as used by
+/// duplicate address detection.
 pub(crate) fn solicitation(mac: Mac, ip: Ipv6Addr) -> Vec<u8> {
     let [.., a, b, c] = ip.octets();
     let group = Ipv6Addr::from([0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, a, b, c]);
@@ -57,7 +60,8 @@ pub(crate) fn solicitation(mac: Mac, ip: Ipv6Addr) -> Vec<u8> {
     .concat()
 }
 
-/// Returns `Some` if a neighbour discovery message says that `ip` has an owner, with the owner's MAC if the message contains it.
+/// Returns `Some` if a neighbour discovery message says that `ip` has an owner, with the owner's
+/// MAC if the message contains it.
 #[expect(clippy::option_option, reason = "the owner's MAC may be unknown")]
 pub(crate) fn owner(message: &[u8], ip: Ipv6Addr) -> Option<Option<Mac>> {
     let is = message.first() == Some(&ADVERTISEMENT) && message.get(8..24)? == ip.octets();
@@ -67,14 +71,15 @@ pub(crate) fn owner(message: &[u8], ip: Ipv6Addr) -> Option<Option<Mac>> {
     is.then(|| option.and_then(|it| it.last_chunk().copied()))
 }
 
-/// Builds an advertisement with the override flag, not solicited, and the target's link-layer address as its option. The kernel
-/// writes the checksum.
+/// Builds an advertisement with the override flag, not solicited, and the target's link-layer
+/// address as its option. The kernel writes the checksum.
 pub(crate) fn advertisement(mac: Mac, ip: Ipv6Addr) -> Vec<u8> {
     let header = [ADVERTISEMENT, 0, 0, 0, 0x20, 0, 0, 0];
     [&header[..], &ip.octets(), &[2, 1], &mac].concat()
 }
 
-/// Advertises to all nodes of a link that `ip` is at `mac`. Needs a fresh socket, and fails if this host doesn't have `ip`.
+/// Advertises to all nodes of a link that `ip` is at `mac`. Needs a fresh socket, and fails if this
+/// host doesn't have `ip`.
 pub(crate) fn advertise(socket: &Socket, link: u32, mac: Mac, ip: Ipv6Addr) -> io::Result<()> {
     socket.set_multicast_if_v6(link)?;
     socket.set_multicast_hops_v6(HOP_LIMIT.into())?;

@@ -1,15 +1,16 @@
-//! Detects when a floating IPv4 address has come to stand before the host's own addresses on an interface. `held` then removes the floating
-//! address and adds it again, which moves it to the end.
+//! Detects when a floating IPv4 address has come to stand before the host's own addresses on an
+//! interface. `held` then removes the floating address and adds it again, which moves it to the
+//! end.
 //!
-//! The order matters because the kernel uses the first address of a network as the source address, and programs that look for "the host's
-//! address" take the first one of an interface. It goes wrong if the host's own address is removed and added again while the floating
-//! address stays.
+//! The order matters because the kernel uses the first address of a network as the source address,
+//! and programs that look for "the host's address" take the first one of an interface. It goes
+//! wrong if the host's own address is removed and added again while the floating address stays.
 
 use super::kernel::PROTOCOL;
 use crate::linux::interfaces::{Address, same_network};
 
-/// Returns true if `floating` stands before one of the host's own addresses that should come first. `all` are the host's addresses in the
-/// kernel's order, including `floating`.
+/// Returns true if `floating` stands before one of the host's own addresses that should come first.
+/// `all` are the host's addresses in the kernel's order, including `floating`.
 pub(super) fn precedes_own_address(floating: &Address, all: &[Address]) -> bool {
     // Kernels without address protocols can't tell other floating addresses from the host's own.
     if floating.ip.is_ipv6() || floating.protocol != PROTOCOL {

@@ -1,7 +1,7 @@
 //! Detects other hosts that use a floating address, by ARP or IPv6 neighbour discovery.
 //!
-//! `lease` probes for another owner when it acquires an address and at each monitor. `defend` listens for other hosts' claims for as long
-//! as the address is held.
+//! `lease` probes for another owner when it acquires an address and at each monitor. `defend`
+//! listens for other hosts' claims for as long as the address is held.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -30,8 +30,8 @@ const MESSAGE_BYTES: usize = 128;
 /// How long to wait for another owner of an address that is held here.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Hosts whose leases this host has revoked. A process there that was paused may still announce an address again or probe for it,
-/// but that doesn't make it the owner.
+/// Hosts whose leases this host has revoked. A process there that was paused may still announce an
+/// address again or probe for it, but that doesn't make it the owner.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RevokedHosts(Arc<Mutex<BTreeMap<Mac, Instant>>>);
 
@@ -78,8 +78,8 @@ pub(super) struct Claims {
     ip: IpAddr,
     /// The link-layer address of the interface.
     hardware: Hardware,
-    /// The MACs of all interfaces of this host. Their claims are ignored: a second interface on the same network may answer for the
-    /// address.
+    /// The MACs of all interfaces of this host. Their claims are ignored: a second interface on the
+    /// same network may answer for the address.
     own: Vec<Mac>,
     /// The interface and prefix of the address.
     place: Place,
@@ -93,7 +93,8 @@ impl Claims {
         Self::open_for(ip, place, false).await
     }
 
-    /// Like [`Self::open`]. If `probes` is true, a host that merely probes for an IPv4 address also counts as claiming it.
+    /// Like [`Self::open`]. If `probes` is true, a host that merely probes for an IPv4 address also
+    /// counts as claiming it.
     async fn open_for(ip: IpAddr, place: &Place, probes: bool) -> io::Result<Option<Self>> {
         let Some(hardware) = Hardware::look_up(&place.name).await? else {
             return Ok(None);
@@ -113,7 +114,8 @@ impl Claims {
                 ];
                 receive_only(&socket, &fields)?;
                 socket.bind_device(Some(place.name.as_bytes()))?;
-                // tokio doesn't support raw sockets, but only uses `recv` of a UDP socket here, which works for both.
+                // tokio doesn't support raw sockets, but only uses `recv` of a UDP socket here,
+                // which works for both.
                 Receiver::V6(ip, UdpSocket::from_std(OwnedFd::from(socket).into())?)
             }
         };
@@ -127,7 +129,8 @@ impl Claims {
         }))
     }
 
-    /// Waits for another host's claim, and describes it. If this is cancelled, a claim may be missed.
+    /// Waits for another host's claim, and describes it. If this is cancelled, a claim may be
+    /// missed.
     pub(super) async fn next_owner(&self) -> io::Result<AddressError> {
         loop {
             let claim = self.next().await?;
@@ -137,8 +140,9 @@ impl Claims {
         }
     }
 
-    /// Returns true if a claim comes from a network that answers every ARP request, as those of clouds do. Its MAC also answers for
-    /// addresses that no other host can have: this host's own, and that of the network.
+    /// Returns true if a claim comes from a network that answers every ARP request, as those of
+    /// clouds do. Its MAC also answers for addresses that no other host can have: this host's own,
+    /// and that of the network.
     async fn is_proxy(&self, claim: &Claim) -> bool {
         let (IpAddr::V4(ip), Some(mac)) = (self.ip, claim.mac) else {
             return false;
@@ -154,7 +158,8 @@ impl Claims {
         is_proxy
     }
 
-    /// Probes for addresses that no other host can have, and returns once `mac` has answered for one.
+    /// Probes for addresses that no other host can have, and returns once `mac` has answered for
+    /// one.
     async fn ask_for_impossible(&self, ip: Ipv4Addr, mac: Mac) -> io::Result<()> {
         let own = ADDRESSES.run(all_addresses).await?.into_iter();
         // Another host may well have a floating address that has expired here.
@@ -221,9 +226,10 @@ impl Claims {
     }
 }
 
-/// Probes the network for an owner of `ip` (RFC 5227 section 2.1.1, RFC 4862 section 5.4, with shorter times). Does nothing on an
-/// interface that isn't Ethernet. Calls `may` before each probe and stops once it returns false: the next holder would mistake the
-/// probes of a paused process whose lease has expired for a rival's.
+/// Probes the network for an owner of `ip` (RFC 5227 section 2.1.1, RFC 4862 section 5.4, with
+/// shorter times). Does nothing on an interface that isn't Ethernet. Calls `may` before each probe
+/// and stops once it returns false: the next holder would mistake the probes of a paused process
+/// whose lease has expired for a rival's.
 pub(super) async fn probe<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
@@ -231,7 +237,8 @@ pub(super) async fn probe<F: Future<Output = bool>>(
     revoked_hosts: &RevokedHosts,
     may: impl Fn() -> F,
 ) -> Result<(), AddressError> {
-    // The last holder's probe or announcement may still be in progress. A host that really wants the address keeps sending.
+    // The last holder's probe or announcement may still be in progress. A host that really wants
+    // the address keeps sending.
     let first = OnceLock::new();
     let conflicts = |claim: &Claim| {
         let persists =
@@ -241,8 +248,8 @@ pub(super) async fn probe<F: Future<Output = bool>>(
     find(ip, place, probes, conflicts, may).await
 }
 
-/// Looks for another owner of an address that this host holds. Other hosts may probe for it too, which isn't a conflict. `may` works
-/// as in [`probe`].
+/// Looks for another owner of an address that this host holds. Other hosts may probe for it too,
+/// which isn't a conflict. `may` works as in [`probe`].
 pub(super) async fn probe_held<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
@@ -290,7 +297,8 @@ async fn find<F: Future<Output = bool>>(
             IpAddr::V6(ip) => sender.send_frame(&neighbour::solicitation(mac, ip)).await,
         };
         if let Err(error) = sent {
-            // The interface has no carrier or was just brought up, so no reachable host has the address.
+            // The interface has no carrier or was just brought up, so no reachable host has the
+            // address.
             debug!("cannot probe for {ip} on {}: {error}", place.name);
         }
         let next = Instant::now() + probes.interval;

@@ -1,6 +1,7 @@
 //! Packet sockets, which send and receive whole Ethernet frames on an interface.
 //!
-//! Floating addresses use them for ARP, for IPv6 probes, and for the packets that renew a lease. Opening one needs `CAP_NET_RAW`.
+//! Floating addresses use them for ARP, for IPv6 probes, and for the packets that renew a lease.
+//! Opening one needs `CAP_NET_RAW`.
 
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -28,7 +29,8 @@ pub(crate) struct Hardware {
 }
 
 impl Hardware {
-    /// Returns the address of the interface `link`; `None` if it has none or isn't Ethernet, where no announcements are needed.
+    /// Returns the address of the interface `link`; `None` if it has none or isn't Ethernet, where
+    /// no announcements are needed.
     pub(crate) async fn look_up(link: &str) -> io::Result<Option<Self>> {
         let link = link.to_owned();
         ADDRESSES.run(move || Self::find(&link)).await
@@ -52,7 +54,8 @@ pub(crate) fn macs() -> io::Result<Vec<Mac>> {
     Ok(macs.collect())
 }
 
-/// Opens a socket that sends whole frames to this host itself, and never waits; needs `CAP_NET_RAW`.
+/// Opens a socket that sends whole frames to this host itself, and never waits; needs
+/// `CAP_NET_RAW`.
 pub(crate) fn loopback_sender() -> io::Result<Socket> {
     let mut links = getifaddrs()?.filter_map(|entry| entry.address?.as_link_addr().copied());
     let loopback = links.find(|link| link.hatype() == nix::libc::ARPHRD_LOOPBACK);
@@ -106,8 +109,8 @@ impl ArpReceiver {
 
 /// A socket for whole frames. The kernel waits for all CPUs, some 10 ms, before it closes one.
 pub(crate) struct PacketSocket {
-    /// tokio and std don't support packet sockets, but only use `recv` and `send` of a connected UDP socket here, which work for
-    /// both.
+    /// tokio and std don't support packet sockets, but only use `recv` and `send` of a connected
+    /// UDP socket here, which work for both.
     socket: UdpSocket,
     /// Dropped after `socket`, so that dropping `socket` doesn't close it.
     _last: CloseInBackground,

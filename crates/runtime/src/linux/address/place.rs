@@ -1,6 +1,8 @@
-//! Works out the interface, prefix length and broadcast address with which a floating address is added on this host.
+//! Works out the interface, prefix length and broadcast address with which a floating address is
+//! added on this host.
 //!
-//! What the resource's parameters leave open is taken from the host's route to the address, as the script `IPaddr2` does.
+//! What the resource's parameters leave open is taken from the host's route to the address, as the
+//! script `IPaddr2` does.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};

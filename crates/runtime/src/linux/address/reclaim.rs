@@ -1,6 +1,8 @@
-//! The schedule on which a holder repeats the announcement of its address, to win back clients that may have learnt another host's MAC.
+//! The schedule on which a holder repeats the announcement of its address, to win back clients that
+//! may have learnt another host's MAC.
 //!
-//! `resource` and `held` start a schedule, and `defend` follows it. This module only computes times.
+//! `resource` and `held` start a schedule, and `defend` follows it. This module only computes
+//! times.
 
 use std::time::Duration;
 
@@ -12,8 +14,8 @@ const SERIES: Duration = Duration::from_secs(10);
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 /// The limit up to which the pause doubles.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
-/// How long announcements go on while a former member is absent. Its machine may be suspended, and may resume and answer for the address
-/// without its daemon rejoining the ring.
+/// How long announcements go on while a former member is absent. Its machine may be suspended, and
+/// may resume and answer for the address without its daemon rejoining the ring.
 const ABSENCE: Duration = Duration::from_mins(10);
 
 /// A series of announcements, with pauses that double.
@@ -28,7 +30,8 @@ pub(super) struct Reclaim {
 }
 
 impl Reclaim {
-    /// Returns a short series that begins almost at once, for when another host may just have claimed the address.
+    /// Returns a short series that begins almost at once, for when another host may just have
+    /// claimed the address.
     pub(super) fn at_once(now: Instant) -> Self {
         Self {
             next: now + FIRST_PAUSE,
@@ -37,7 +40,8 @@ impl Reclaim {
         }
     }
 
-    /// Returns a long, slow series, for when the last holder is absent and may claim the address at any time.
+    /// Returns a long, slow series, for when the last holder is absent and may claim the address at
+    /// any time.
     pub(super) fn during_absence(now: Instant) -> Self {
         Self {
             next: now + LONGEST_PAUSE,

@@ -1,8 +1,9 @@
 //! Silences the redirected ports of an address that has left this host.
 //!
-//! Docker and kube-proxy publish ports by destination NAT, which works whether or not the host has the address. So a client that has
-//! missed the next holder's announcements would go on talking to this host. The table `ringwright_left` drops such connections on the
-//! address's former interface, for as long as the host doesn't have the address again. Containers on this host aren't affected.
+//! Docker and kube-proxy publish ports by destination NAT, which works whether or not the host has
+//! the address. So a client that has missed the next holder's announcements would go on talking to
+//! this host. The table `ringwright_left` drops such connections on the address's former interface,
+//! for as long as the host doesn't have the address again. Containers on this host aren't affected.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -19,10 +20,12 @@ const SETS: [(&str, Key); 2] = [
     ("left6", Key::Ipv6OnInterface),
 ];
 
-/// Time for which a client may keep the old MAC: the longest common default, that of Cisco's routers.
+/// Time for which a client may keep the old MAC: the longest common default, that of Cisco's
+/// routers.
 const MEMORY: Duration = Duration::from_hours(4);
 
-/// Returns false if this host translates nothing. The rules would then switch connection tracking on, for no purpose.
+/// Returns false if this host translates nothing. The rules would then switch connection tracking
+/// on, for no purpose.
 fn tracks_connections() -> bool {
     match fs::read_to_string("/proc/sys/net/netfilter/nf_conntrack_count") {
         Ok(count) => count.trim() != "0",

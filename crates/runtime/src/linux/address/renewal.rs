@@ -1,8 +1,10 @@
-//! Renews a lease in the packet filter without changing the filter's rules or waiting for another program.
+//! Renews a lease in the packet filter without changing the filter's rules or waiting for another
+//! program.
 //!
-//! A change by netlink is a transaction: it waits for all other transactions, and makes each program that is reading its own rules start
-//! again. A packet needs none. So this process sends a packet to the loopback interface, and a rule ([`super::rules`]) restarts the
-//! timeout of the lease's entries. Only a process with `CAP_NET_RAW` can send such a packet.
+//! A change by netlink is a transaction: it waits for all other transactions, and makes each
+//! program that is reading its own rules start again. A packet needs none. So this process sends a
+//! packet to the loopback interface, and a rule ([`super::rules`]) restarts the timeout of the
+//! lease's entries. Only a process with `CAP_NET_RAW` can send such a packet.
 
 use std::cell::Cell;
 use std::io;
@@ -14,11 +16,12 @@ use socket2::Socket;
 use super::packet::{checksum, loopback_sender};
 use super::rules::{RENEWAL_OPERATION, RENEWAL_PROTOCOL};
 
-/// The number of timeouts for which there are rules. For the shortest lease, they cover lease acknowledgements that are between 0 and a
-/// third of a second old.
+/// The number of timeouts for which there are rules. For the shortest lease, they cover lease
+/// acknowledgements that are between 0 and a third of a second old.
 const COUNT: u32 = 20;
 
-/// The least difference between two timeouts, in milliseconds. A renewal ends a lease early by up to one difference.
+/// The least difference between two timeouts, in milliseconds. A renewal ends a lease early by up
+/// to one difference.
 const STEP_MIN: u32 = 20;
 
 /// The timeouts for which the packet filter has rules: evenly spaced, in milliseconds.
@@ -38,8 +41,8 @@ fn millis(time: Duration) -> u32 {
 }
 
 impl Timeouts {
-    /// Returns the timeouts for a lease that has this much time left. Most are shorter than `left`, because later renewals may rest on
-    /// older acknowledgements.
+    /// Returns the timeouts for a lease that has this much time left. Most are shorter than `left`,
+    /// because later renewals may rest on older acknowledgements.
     pub(super) fn for_remaining_time(left: Duration) -> Self {
         let left = millis(left);
         // A step is at most a sixty-fourth of a long lease.
@@ -110,10 +113,12 @@ fn frames(ip: IpAddr, timeout: Duration) -> Vec<Vec<u8>> {
     }
 }
 
-/// Sends the packets that give a lease this timeout. The kernel usually handles them before this returns, but doesn't say so.
+/// Sends the packets that give a lease this timeout. The kernel usually handles them before this
+/// returns, but doesn't say so.
 pub(super) fn send(ip: IpAddr, timeout: Duration) -> io::Result<()> {
     thread_local! {
-        /// The socket is kept open, so that leases are renewed when the process can open no more files.
+        /// The socket is kept open, so that leases are renewed when the process can open no more
+        /// files.
         static SOCKET: Cell<Option<Socket>> = const { Cell::new(None) };
     }
     let socket = SOCKET.take().map_or_else(loopback_sender, Ok)?;

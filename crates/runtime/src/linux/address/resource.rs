@@ -1,5 +1,6 @@
-//! The operations of `ocf:heartbeat:IPaddr2` for addresses that ringwright holds itself. They return the same exit codes as the
-//! script for the same parameters wherever that makes sense (`docs/operating/addresses.md` lists the exceptions).
+//! The operations of `ocf:heartbeat:IPaddr2` for addresses that ringwright holds itself. They
+//! return the same exit codes as the script for the same parameters wherever that makes sense
+//! (`docs/operating/addresses.md` lists the exceptions).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
@@ -79,13 +80,15 @@ impl AddressExecutor {
         let before = std::mem::replace(&mut nodes.members, members.iter().copied().collect());
         let has_grown = !nodes.members.is_subset(&before);
         nodes.away.extend(before);
-        // A node has joined, so earlier findings are outdated. `await_network` marks a start as contested again if it still is.
+        // A node has joined, so earlier findings are outdated. `await_network` marks a start as
+        // contested again if it still is.
         if has_grown {
             self.contested().clear();
         }
         nodes.away.retain(|node| !members.contains(node));
         for lease in self.leases().values().filter(|_| has_grown) {
-            // Once no node is absent, a short series replaces the long one that ran during the absence.
+            // Once no node is absent, a short series replaces the long one that ran during the
+            // absence.
             if nodes.away.is_empty() {
                 lease.reclaim(Reclaim::at_once(Instant::now()));
             } else {
@@ -100,7 +103,8 @@ impl AddressExecutor {
         self.revoked_hosts.add(mac);
     }
 
-    /// Carries out one operation on an address, within the action's timeout; see [`crate::Executor::execute`].
+    /// Carries out one operation on an address, within the action's timeout; see
+    /// [`crate::Executor::execute`].
     pub async fn execute(&self, action: &Action, lease: Option<Lease<Instant>>) -> Outcome {
         let spec = match AddressSpec::from_parameters(&action.parameters) {
             Ok(spec) => spec,
@@ -122,7 +126,8 @@ impl AddressExecutor {
         }
     }
 
-    /// Waits until this host is connected; see [`crate::Executor::await_network`]. `nodes` are the addresses of all nodes.
+    /// Waits until this host is connected; see [`crate::Executor::await_network`]. `nodes` are the
+    /// addresses of all nodes.
     pub async fn await_network(&self, action: &Action, nodes: Vec<IpAddr>) {
         let spec = AddressSpec::from_parameters(&action.parameters).ok();
         let spec = spec.filter(|_| action.agent.is_address());
@@ -151,7 +156,8 @@ impl AddressExecutor {
         let is_config_error = match action.operation {
             Operation::MetaData => return meta_data(),
             Operation::Start | Operation::ValidateAll => true,
-            // A stop succeeds if nothing is held, even if the resource could never have been started.
+            // A stop succeeds if nothing is held, even if the resource could never have been
+            // started.
             Operation::Stop => {
                 return match self.forget(&action.resource).await {
                     Ok(()) => Outcome::done(ExitCode::Ok),
@@ -203,12 +209,14 @@ impl AddressExecutor {
             Err(error) => {
                 self.leases().remove(&action.resource);
                 if matches!(error, AddressError::TooLate) {
-                    // The next holder doesn't wait for an address that an earlier process left here. If it can't be removed, it expires.
+                    // The next holder doesn't wait for an address that an earlier process left
+                    // here. If it can't be removed, it expires.
                     let _ = blocking(move || remove_ours(ip).map_err(AddressError::from)).await;
                 }
                 let outcome = failure(&error);
                 match error {
-                    // The script's exit code would ban the address from all nodes, but others may have the interface.
+                    // The script's exit code would ban the address from all nodes, but others may
+                    // have the interface.
                     AddressError::NoInterface(_) if allowed.is_some() => Outcome {
                         code: ExitCode::NotInstalled,
                         ..outcome
@@ -223,7 +231,8 @@ impl AddressExecutor {
         }
     }
 
-    /// Removes an address. If it has a lease, the stop succeeds at the latest when the lease has expired.
+    /// Removes an address. If it has a lease, the stop succeeds at the latest when the lease has
+    /// expired.
     async fn stop(&self, resource: &str, spec: AddressSpec) -> Outcome {
         let (ip, lease) = (spec.ip, self.lease(resource));
         let has_lease = lease.as_ref().is_some_and(|lease| lease.until().is_some());
@@ -252,8 +261,8 @@ impl AddressExecutor {
                 sleep_until(until).await;
             }
         };
-        // If the removal fails or blocks, the stop waits no longer than the lease lasts. The removal stays queued, ahead of any later
-        // start.
+        // If the removal fails or blocks, the stop waits no longer than the lease lasts. The
+        // removal stays queued, ahead of any later start.
         tokio::select! {
             biased;
             outcome = removed => outcome,
@@ -286,8 +295,8 @@ impl AddressExecutor {
                 Some(lease) if outcome.code == ExitCode::Ok => {
                     complete_monitor(&lease, refresh).await
                 }
-                // The address was removed because its lease ended, for example while this process was paused between the start and the
-                // first monitor. The resource hasn't failed.
+                // The address was removed because its lease ended, for example while this process
+                // was paused between the start and the first monitor. The resource hasn't failed.
                 Some(lease)
                     if !action.is_probe() && lease.may_be_taken_over().await.unwrap_or(false) =>
                 {
@@ -311,7 +320,8 @@ impl AddressExecutor {
     }
 }
 
-/// Completes a successful monitor: announces the address again if the parameters ask for it, and reports another owner.
+/// Completes a successful monitor: announces the address again if the parameters ask for it, and
+/// reports another owner.
 async fn complete_monitor(lease: &AddressLease, refresh: u32) -> Outcome {
     if let Err(error) = lease.announce_again(refresh).await {
         return failure(&error);
@@ -334,8 +344,8 @@ fn is_on_several_nodes(action: &Action) -> bool {
     values.any(|value| value.parse::<u32>().is_ok_and(|max| max > 1))
 }
 
-/// Checks that the address is in its place, was added by ringwright and isn't silenced. `held` is where this process has
-/// added it; the routes that led there may be gone for a moment.
+/// Checks that the address is in its place, was added by ringwright and isn't silenced. `held` is
+/// where this process has added it; the routes that led there may be gone for a moment.
 fn check_present(
     spec: &AddressSpec,
     expiry: Expiry,
@@ -380,8 +390,8 @@ fn meta_data() -> Outcome {
     }
 }
 
-/// Converts an error to an outcome. Like the script, we treat a missing interface as a configuration error, not as a problem of
-/// this host alone.
+/// Converts an error to an outcome. Like the script, we treat a missing interface as a
+/// configuration error, not as a problem of this host alone.
 fn failure(error: &AddressError) -> Outcome {
     let reason = error.to_string();
     let code = match error {

@@ -1,10 +1,13 @@
-//! Revokes all leases of another host, so that this host can take over its addresses without waiting for the leases to expire. The other
-//! host's kernel does the work, whatever state its daemon is in.
+//! Revokes all leases of another host, so that this host can take over its addresses without
+//! waiting for the leases to expire. The other host's kernel does the work, whatever state its
+//! daemon is in.
 //!
-//! Each node gives the other members a revocation nonce, from which both sides derive the same secret [`RevocationSecrets`]. A revocation takes two
-//! requests that every kernel answers: an ARP probe for the host's own address, and an ICMP echo request to it. Each carries one secret
-//! word. The host's packet filter rules ([`super::rules`]) revoke the leases before they let the request pass, and write a second secret
-//! word into the answer. That word proves the revocation, because it has never been on the network before.
+//! Each node gives the other members a revocation nonce, from which both sides derive the same
+//! secret [`RevocationSecrets`]. A revocation takes two requests that every kernel answers: an ARP
+//! probe for the host's own address, and an ICMP echo request to it. Each carries one secret word.
+//! The host's packet filter rules ([`super::rules`]) revoke the leases before they let the request
+//! pass, and write a second secret word into the answer. That word proves the revocation, because
+//! it has never been on the network before.
 //!
 //! Both requests must come from the same network, and neither can be sent without `CAP_NET_RAW`.
 
@@ -25,22 +28,25 @@ use super::packet::{ArpReceiver, Hardware, PacketSocket, checksum};
 use super::spec::AddressSpec;
 use crate::linux::bpf::Field;
 
-/// The code of an echo request with a word. Kernels answer requests with any code, but unprivileged processes can only send
-/// code 0.
+/// The code of an echo request with a word. Kernels answer requests with any code, but unprivileged
+/// processes can only send code 0.
 pub(super) const ECHO_CODE: u8 = b'r';
 
-/// The first and the longest time to wait for an answer before the host is asked again. The time doubles; a late answer still counts.
+/// The first and the longest time to wait for an answer before the host is asked again. The time
+/// doubles; a late answer still counts.
 const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(160)];
 
-/// The secret byte strings ("words") that are derived from one revocation nonce, for use in requests, answers and rules. They are parts of
-/// a SHA-512 hash, so no word reveals another word or the nonce.
+/// The secret byte strings ("words") that are derived from one revocation nonce, for use in
+/// requests, answers and rules. They are parts of a SHA-512 hash, so no word reveals another word
+/// or the nonce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RevocationSecrets {
     /// Identifies the nonce in the packet filter's set `revoked`; never zero.
     pub(super) label: [u8; 4],
     /// The word in the ARP probe, where it takes the place of the target MAC.
     pub(super) probe: [u8; 6],
-    /// The word in the answer to the probe, where it takes the place of the target address; never 0.0.0.0.
+    /// The word in the answer to the probe, where it takes the place of the target address; never
+    /// 0.0.0.0.
     pub(super) probe_proof: [u8; 4],
     /// The word in the echo request, as its data.
     pub(super) echo: [u8; 16],
@@ -66,10 +72,11 @@ impl RevocationSecrets {
     }
 }
 
-/// Revokes the leases of `host`. Returns its MAC once that is proven, or an error if the host can't be asked at all. Cancel safe.
+/// Revokes the leases of `host`. Returns its MAC once that is proven, or an error if the host can't
+/// be asked at all. Cancel safe.
 ///
-/// The words aren't sent to a host that doesn't answer plain requests: it might receive them while its answer is lost, and no host
-/// could take over before its leases expire.
+/// The words aren't sent to a host that doesn't answer plain requests: it might receive them while
+/// its answer is lost, and no host could take over before its leases expire.
 pub async fn revoke(host: Ipv4Addr, words: RevocationSecrets) -> io::Result<Mac> {
     let here = move || Place::find(&AddressSpec::new(host.into()), &kernel::interfaces()?);
     let place = blocking(here).await.map_err(io::Error::other)?;
@@ -80,8 +87,8 @@ pub async fn revoke(host: Ipv4Addr, words: RevocationSecrets) -> io::Result<Mac>
     let (sender, echo) = (PacketSocket::sender(&hardware)?, Echo::open(host)?);
     let own = hardware.mac;
 
-    // First check with plain requests that the host answers at all. If another member has already revoked the leases, the answer to the
-    // plain probe carries the proof.
+    // First check with plain requests that the host answers at all. If another member has already
+    // revoked the leases, the answer to the plain probe carries the proof.
     let (probe, either) = (Arp::probe(own, host), [[0; 4], words.probe_proof]);
     let (mac, ()) = tokio::try_join!(
         ask(
@@ -144,7 +151,8 @@ impl Echo {
         // The host only obeys requests that no router has forwarded.
         socket.set_ttl_v4(255)?;
         socket.connect(&SocketAddrV4::new(host, 0).into())?;
-        // tokio doesn't support raw sockets, but only uses `recv` and `send` of a connected UDP socket here, which work for both.
+        // tokio doesn't support raw sockets, but only uses `recv` and `send` of a connected UDP
+        // socket here, which work for both.
         Ok(Self(UdpSocket::from_std(OwnedFd::from(socket).into())?))
     }
 

@@ -1,6 +1,7 @@
 //! Chooses the route that determines the interface and prefix length of a floating address.
 //!
-//! `place` calls this with the routes that it has read from the kernel. This module makes no system calls.
+//! `place` calls this with the routes that it has read from the kernel. This module makes no system
+//! calls.
 
 use std::net::IpAddr;
 
@@ -19,9 +20,9 @@ pub(crate) struct Route {
     pub(crate) source: Option<IpAddr>,
 }
 
-/// Returns the route to `ip` with the longest prefix, limited to `prefix_len` and to the interface `link` if they are given. Of
-/// equal routes the last one wins, as with IPaddr2. Default routes and routes to single hosts are ignored, because they don't
-/// tell the prefix.
+/// Returns the route to `ip` with the longest prefix, limited to `prefix_len` and to the interface
+/// `link` if they are given. Of equal routes the last one wins, as with IPaddr2. Default routes and
+/// routes to single hosts are ignored, because they don't tell the prefix.
 pub(crate) fn best(
     routes: &[Route],
     ip: IpAddr,

@@ -1,9 +1,10 @@
-//! Describes the sets and rules of the packet filter tables `ringwright`. [`super::filter`] explains what they do, and writes them to the
-//! kernel.
+//! Describes the sets and rules of the packet filter tables `ringwright`. [`super::filter`]
+//! explains what they do, and writes them to the kernel.
 //!
-//! Administrators save their firewall with `nft list ruleset`; the result is called a listing here. So every rule must be one that `nft`
-//! can print and read again, in JSON too. That means that each field that is looked up in a set must have a name in `nft`, and that no
-//! number may be longer than four bytes.
+//! Administrators save their firewall with `nft list ruleset`; the result is called a listing here.
+//! So every rule must be one that `nft` can print and read again, in JSON too. That means that each
+//! field that is looked up in a set must have a name in `nft`, and that no number may be longer
+//! than four bytes.
 
 use std::time::Duration;
 
@@ -19,11 +20,13 @@ pub(super) const FAMILIES: [Family; 2] = [Family::Inet, Family::Arp];
 pub(super) const LEASED: [&str; 2] = ["leased", "leased6"];
 /// The sets (IPv4, IPv6) of the addresses that are silenced unless they are also in [`LEASED`].
 pub(super) const FLOATING: [&str; 2] = ["floating", "floating6"];
-/// The set that records a revocation. It then contains [`ALL`], and the label of the revocation nonce that was used.
+/// The set that records a revocation. It then contains [`ALL`], and the label of the revocation
+/// nonce that was used.
 pub(super) const REVOKED: &str = "revoked";
 /// The key in [`REVOKED`] that silences all floating addresses.
 pub(super) const ALL: [u8; 4] = [0; 4];
-/// Matches every packet if the table was loaded from a listing, and none otherwise; see [`markers`].
+/// Matches every packet if the table was loaded from a listing, and none otherwise; see
+/// [`markers`].
 pub(super) const RESTORED: &str = "restored";
 
 /// Time for which a revocation is remembered: longer than any lease that it ended.
@@ -43,14 +46,16 @@ pub(super) fn sets(family: Family) -> Vec<(&'static str, Key)> {
     sets
 }
 
-/// The padding of our [`markers`]. It changes with the sets and chains, so that the tables of another version are built anew.
+/// The padding of our [`markers`]. It changes with the sets and chains, so that the tables of
+/// another version are built anew.
 const LAYOUT: u8 = 2;
 
-/// Returns the elements of [`RESTORED`]. There is a pair for each protocol that the table sees: the element as this process writes it, and
-/// as `nft` writes it when it restores a listing.
+/// Returns the elements of [`RESTORED`]. There is a pair for each protocol that the table sees: the
+/// element as this process writes it, and as `nft` writes it when it restores a listing.
 ///
-/// The kernel pads the parts of a key to four bytes, with zeros when it looks a packet up. Our elements have other padding, so they never
-/// match a packet. A listing omits the padding, so the elements that `nft` makes from it have zeros, and always match.
+/// The kernel pads the parts of a key to four bytes, with zeros when it looks a packet up. Our
+/// elements have other padding, so they never match a packet. A listing omits the padding, so the
+/// elements that `nft` makes from it have zeros, and always match.
 pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
     let protocols: &[u16] = match family {
         Family::Inet => &[0x0800, 0x86dd],
@@ -65,7 +70,8 @@ pub(super) fn markers(family: Family) -> impl Iterator<Item = [[u8; 8]; 2]> {
 /// A rule, and the chain that it belongs in.
 pub(super) type Rule<'a> = (Chain, Vec<Expression<'a>>);
 
-/// Returns the rules of a table. With `words`, they include the rules that let another host revoke this host's leases.
+/// Returns the rules of a table. With `words`, they include the rules that let another host revoke
+/// this host's leases.
 pub(super) fn rules(family: Family, words: Option<&RevocationSecrets>) -> Vec<Rule<'_>> {
     use Header::Network;
     let field = |version: &[Expression<'static>], offset, len| {
@@ -77,7 +83,8 @@ pub(super) fn rules(family: Family, words: Option<&RevocationSecrets>) -> Vec<Ru
                 (Chain::In, field(&IPV4, 16, 4), 0),
                 (Chain::Out, field(&IPV4, 12, 4), 0),
                 (Chain::In, field(&IPV6, 24, 16), 1),
-                // This includes neighbour advertisements, which come from the address that they are about.
+                // This includes neighbour advertisements, which come from the address that they are
+                // about.
                 (Chain::Out, field(&IPV6, 8, 16), 1),
             ],
             words.map(revoke_by_echo),
@@ -109,12 +116,13 @@ pub(super) fn rules(family: Family, words: Option<&RevocationSecrets>) -> Vec<Ru
 /// The index of the loopback interface in each network namespace.
 const LOOPBACK: [u8; 4] = 1_u32.to_ne_bytes();
 
-/// Marks packets that renew a lease: the numbers for experiments among IP protocols (RFC 3692) and ARP operations (RFC 5494).
+/// Marks packets that renew a lease: the numbers for experiments among IP protocols (RFC 3692) and
+/// ARP operations (RFC 5494).
 pub(super) const RENEWAL_PROTOCOL: u8 = 253;
 pub(super) const RENEWAL_OPERATION: [u8; 2] = [0, 24];
 
-/// Returns, for each kind of packet that renews a lease in a table: what matches it, what loads its address, what loads its timeout, and
-/// the index of its sets.
+/// Returns, for each kind of packet that renews a lease in a table: what matches it, what loads its
+/// address, what loads its timeout, and the index of its sets.
 fn renewal_kinds(
     family: Family,
 ) -> impl Iterator<
@@ -153,8 +161,9 @@ fn renewal_kinds(
     kinds.into_iter()
 }
 
-/// Returns the rules that give a valid lease the timeout which a packet names, in milliseconds. A rule's timeout is a constant, so there
-/// is a rule for each of the `timeouts`. The address stays in `floating` for `linger` longer.
+/// Returns the rules that give a valid lease the timeout which a packet names, in milliseconds. A
+/// rule's timeout is a constant, so there is a rule for each of the `timeouts`. The address stays
+/// in `floating` for `linger` longer.
 pub(super) fn renewal_rules(
     family: Family,
     timeouts: &[[u8; 4]],
@@ -195,7 +204,8 @@ const fn is_revoked(key: &[u8; 4]) -> [Expression<'_>; 2] {
     [Expression::Mark(key), Expression::In(REVOKED)]
 }
 
-/// Drops packets from, to or about a floating address without a valid lease. The address is the value that `found` loads last.
+/// Drops packets from, to or about a floating address without a valid lease. The address is the
+/// value that `found` loads last.
 fn drop_unleased<'a>(
     chain: Chain,
     found: &[Expression<'static>],
@@ -205,7 +215,8 @@ fn drop_unleased<'a>(
     use Expression::{Drop, In, NotIn};
     let lapsed = [found, &[NotIn(LEASED[version])], &ORIGINAL].concat();
     let revoked = [is_revoked(&ALL), ORIGINAL].concat();
-    // The next holder may already rely on this nonce's proof, so restoring a listing must not undo the revocation.
+    // The next holder may already rely on this nonce's proof, so restoring a listing must not undo
+    // the revocation.
     let proven = words.map(|words| is_revoked(&words.label).to_vec());
     let reasons = [lapsed, revoked].into_iter().chain(proven);
     let rule = |reason: Vec<_>| [found, &[In(FLOATING[version])], &reason, &[Drop]].concat();
@@ -219,8 +230,9 @@ fn revoke(words: &RevocationSecrets) -> Vec<Expression<'_>> {
     [ORIGINAL, put(&ALL), put(&words.label)].concat()
 }
 
-/// Returns the rule that revokes the leases when an echo request carries the secret word. It replaces the word with the proof, which the
-/// kernel then echoes. A TTL of 255 shows that no router has forwarded the request (RFC 5082).
+/// Returns the rule that revokes the leases when an echo request carries the secret word. It
+/// replaces the word with the proof, which the kernel then echoes. A TTL of 255 shows that no
+/// router has forwarded the request (RFC 5082).
 fn revoke_by_echo(words: &RevocationSecrets) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, Write};
     use Header::{Network, Transport};
@@ -249,8 +261,9 @@ fn revoke_by_echo(words: &RevocationSecrets) -> Vec<Rule<'_>> {
     vec![(Chain::In, rule)]
 }
 
-/// Returns the rules that revoke the leases when an ARP probe carries the secret word: a unicast request without a sender address, with the
-/// word in its unused target MAC field. From then on, replies to probes carry the proof.
+/// Returns the rules that revoke the leases when an ARP probe carries the secret word: a unicast
+/// request without a sender address, with the word in its unused target MAC field. From then on,
+/// replies to probes carry the proof.
 fn revoke_by_probe(words: &RevocationSecrets) -> Vec<Rule<'_>> {
     use Expression::{Constant, Is, PacketType, Write};
     use Header::Network;

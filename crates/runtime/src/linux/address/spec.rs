@@ -1,7 +1,7 @@
 //! Parses a resource's parameters into an [`AddressSpec`].
 //!
-//! The parameters are those of `ocf:heartbeat:IPaddr2`, plus ringwright's own `probe_count` and `probe_interval`. `resource` calls this for
-//! each action. This module makes no system calls.
+//! The parameters are those of `ocf:heartbeat:IPaddr2`, plus ringwright's own `probe_count` and
+//! `probe_interval`. `resource` calls this for each action. This module makes no system calls.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -48,25 +48,28 @@ pub struct AddressSpec {
     pub link: Option<String>,
     /// `broadcast`; IPv4 only.
     pub broadcast: Broadcast,
-    /// `iflabel`, or the part of `nic` after a colon: the label after the interface's name; IPv4 only.
+    /// `iflabel`, or the part of `nic` after a colon: the label after the interface's name; IPv4
+    /// only.
     pub label: Option<String>,
     /// `nodad`: skips IPv6's duplicate address detection.
     pub no_dad: bool,
     /// `noprefixroute`: doesn't add a route to the address's network.
     pub no_prefix_route: bool,
-    /// `preferred_lft` in seconds; with 0 the kernel never chooses it as a source address. `None` means forever: as long as the
-    /// lease. IPv6 only.
+    /// `preferred_lft` in seconds; with 0 the kernel never chooses it as a source address. `None`
+    /// means forever: as long as the lease. IPv6 only.
     pub preferred: Option<u32>,
-    /// `arp_count` and `arp_interval` (ms), default 5 and 200 ms: announcements, each a gratuitous ARP request and reply, or
-    /// an unsolicited neighbour advertisement.
+    /// `arp_count` and `arp_interval` (ms), default 5 and 200 ms: announcements, each a gratuitous
+    /// ARP request and reply, or an unsolicited neighbour advertisement.
     pub announcements: FrameSchedule,
-    /// `arp_bg`: the start doesn't wait for the announcements after the first. Defaults to true for IPv4 and false for IPv6.
+    /// `arp_bg`: the start doesn't wait for the announcements after the first. Defaults to true for
+    /// IPv4 and false for IPv6.
     pub background: bool,
     /// `arp_count_refresh`, default 0: announcements at each monitor; IPv4 only.
     pub refresh: u32,
-    /// `probe_count` and `probe_interval` (ms), default 3 and 50 ms: the ARP probes before an IPv4 address is taken. RFC 5227
-    /// also uses three probes, but 1 to 2 s apart; a failover can't wait that long, and a host on the same network answers within
-    /// milliseconds. The kernel probes for IPv6 addresses itself.
+    /// `probe_count` and `probe_interval` (ms), default 3 and 50 ms: the ARP probes before an IPv4
+    /// address is taken. RFC 5227 also uses three probes, but 1 to 2 s apart; a failover can't wait
+    /// that long, and a host on the same network answers within milliseconds. The kernel probes for
+    /// IPv6 addresses itself.
     pub probes: FrameSchedule,
 }
 
@@ -79,8 +82,8 @@ pub struct SpecError {
     pub value: Option<String>,
     /// A description of the values that are allowed.
     pub expected: &'static str,
-    /// True if the script would report this error for any operation, so that a monitor reports a configuration error too. Otherwise only a
-    /// start and a validation do.
+    /// True if the script would report this error for any operation, so that a monitor reports a
+    /// configuration error too. Otherwise only a start and a validation do.
     pub affects_monitor: bool,
 }
 
@@ -222,7 +225,8 @@ impl Parameters<'_> {
         })
     }
 
-    /// Reads the number and the intervals of announcements and probes into `spec`. IPaddr2 checks these numbers for every operation.
+    /// Reads the number and the intervals of announcements and probes into `spec`. IPaddr2 checks
+    /// these numbers for every operation.
     fn read_frame_schedules(&self, spec: &mut AddressSpec) -> Result<(), SpecError> {
         let positive = |name, default| {
             let expected = "a number above 0";
@@ -265,7 +269,8 @@ impl Parameters<'_> {
         Ok(())
     }
 
-    /// Returns the interface's name and the address's label, from `nic` (such as `eth0` or `eth0:label`) and `iflabel`.
+    /// Returns the interface's name and the address's label, from `nic` (such as `eth0` or
+    /// `eth0:label`) and `iflabel`.
     fn link_and_label(&self) -> Result<(Option<String>, Option<String>), SpecError> {
         let nic = self.get("nic");
         let (link, label) = match nic.and_then(|nic| nic.split_once(':')) {
@@ -279,7 +284,8 @@ impl Parameters<'_> {
         Ok((link.map(str::to_owned), label.map(str::to_owned)))
     }
 
-    /// Reads the prefix length, which is given as a number of bits or as a netmask such as 255.255.255.0.
+    /// Reads the prefix length, which is given as a number of bits or as a netmask such as
+    /// 255.255.255.0.
     fn prefix_len(&self, ip: IpAddr) -> Result<Option<u8>, SpecError> {
         // The old name of the parameter.
         let name = match self.get("cidr_netmask") {

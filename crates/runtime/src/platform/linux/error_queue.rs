@@ -1,7 +1,8 @@
-//! Reads a socket's error queue (`IP_RECVERR` in ip(7), `IPV6_RECVERR` in ipv6(7)), which reports datagrams that did not reach their
-//! destination, even on unconnected sockets.
+//! Reads a socket's error queue (`IP_RECVERR` in ip(7), `IPV6_RECVERR` in ipv6(7)), which reports
+//! datagrams that did not reach their destination, even on unconnected sockets.
 //!
-//! A closed port shows at once that a peer's process has died. Only Linux has this queue; on other systems, nothing is reported.
+//! A closed port shows at once that a peer's process has died. Only Linux has this queue; on other
+//! systems, nothing is reported.
 
 use std::io::{self, IoSliceMut};
 use std::net::IpAddr;
@@ -14,8 +15,8 @@ use nix::sys::socket::{
 
 use crate::host::{QUOTED_LEN, Report};
 
-/// Enables the error queue for ICMP errors. From now on the kernel also reports each of them once as the error of an
-/// unrelated call: see `is_report` in the module `socket`.
+/// Enables the error queue for ICMP errors. From now on the kernel also reports each of them once
+/// as the error of an unrelated call: see `is_report` in the module `socket`.
 pub(super) fn enable(socket: &impl AsFd, own: IpAddr) -> io::Result<()> {
     match own {
         IpAddr::V4(_) => setsockopt(socket, sockopt::Ipv4RecvErr, &true)?,
@@ -26,7 +27,8 @@ pub(super) fn enable(socket: &impl AsFd, own: IpAddr) -> io::Result<()> {
 
 /// Takes the oldest report. Returns a `WouldBlock` error if there are no more.
 pub(super) fn next(socket: &impl AsRawFd) -> io::Result<Report> {
-    // Besides the error, the kernel adds other control messages that the socket has enabled, such as timestamps.
+    // Besides the error, the kernel adds other control messages that the socket has enabled, such
+    // as timestamps.
     let mut control = nix::cmsg_space!([u8; 512]);
     let mut quoted = [0; QUOTED_LEN];
     let mut contents = [IoSliceMut::new(&mut quoted)];

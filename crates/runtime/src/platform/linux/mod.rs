@@ -17,15 +17,15 @@ use super::Receiver;
 use crate::host::Report;
 pub(super) use timer::Timer;
 
-/// Kernel buffer size for each direction that a privileged process gets beyond `net.core.rmem_max` and `net.core.wmem_max`, the same as
-/// libknet's: a token visit may cause a megabyte of traffic.
+/// Kernel buffer size for each direction that a privileged process gets beyond `net.core.rmem_max`
+/// and `net.core.wmem_max`, the same as libknet's: a token visit may cause a megabyte of traffic.
 const KERNEL_BUFFER_FORCED: usize = 8 << 20;
 
 /// The readiness that means a datagram or an error report.
 const INPUT: Interest = Interest::READABLE.add(Interest::ERROR);
 
-/// A socket with an error queue and receive offload. It is only watched for input. Otherwise each sent datagram would wake the runtime
-/// again when the kernel frees its buffer.
+/// A socket with an error queue and receive offload. It is only watched for input. Otherwise each
+/// sent datagram would wake the runtime again when the kernel frees its buffer.
 #[derive(Debug)]
 pub(super) struct Socket {
     /// The socket's registration with tokio.
@@ -34,13 +34,15 @@ pub(super) struct Socket {
     offload: UdpSocketState,
 }
 
-/// Sets whether the kernel may coalesce received datagrams. An error is ignored, because a kernel without this option never coalesces.
+/// Sets whether the kernel may coalesce received datagrams. An error is ignored, because a kernel
+/// without this option never coalesces.
 pub(super) fn set_receive_offload(socket: &impl AsFd, is_on: bool) {
     let _ = setsockopt(socket, sockopt::UdpGroSegment, &is_on);
 }
 
 impl Socket {
-    /// Registers a bound socket. If `is_unfragmented` is true, it is for knet, and gets libknet's buffers if this process may have them.
+    /// Registers a bound socket. If `is_unfragmented` is true, it is for knet, and gets libknet's
+    /// buffers if this process may have them.
     pub(super) fn new(socket: UdpSocket, is_unfragmented: bool) -> io::Result<Self> {
         let own = socket.local_addr()?;
         let offload = if is_unfragmented {
@@ -49,13 +51,14 @@ impl Socket {
             let _ = setsockopt(&socket, sockopt::SndBufForce, &KERNEL_BUFFER_FORCED);
             UdpSocketState::new((&socket).into())?
         } else {
-            // quinn-udp disables fragmentation on the socket that it is given, but the tokens of large rings need fragmentation. So it gets
-            // a temporary socket.
+            // quinn-udp disables fragmentation on the socket that it is given, but the tokens of
+            // large rings need fragmentation. So it gets a temporary socket.
             let temporary = socket2::Socket::new(Domain::for_address(own), Type::DGRAM, None)?;
             UdpSocketState::new((&temporary).into())?
         };
         set_receive_offload(&socket, true);
-        // A sandbox may lack the error queue. A dead process is then noticed by its silence, as with the portable variant.
+        // A sandbox may lack the error queue. A dead process is then noticed by its silence, as
+        // with the portable variant.
         let _ = error_queue::enable(&socket, own.ip());
         Ok(Self {
             watched: watch(socket, INPUT)?,
@@ -79,8 +82,8 @@ impl Socket {
             .try_send(self.watched.get_ref().into(), &transmit)
     }
 
-    /// Receives one batch. Returns `WouldBlock` if no more datagrams are pending afterwards, which makes tokio wait for the next datagram
-    /// without another system call.
+    /// Receives one batch. Returns `WouldBlock` if no more datagrams are pending afterwards, which
+    /// makes tokio wait for the next datagram without another system call.
     pub(super) fn receive(
         &self,
         receiver: &mut Receiver,

@@ -47,8 +47,8 @@ impl Timer {
     }
 
     pub(in crate::platform) async fn until(&mut self, deadline: Instant) -> io::Result<()> {
-        // Each visit of the token moves the deadline, but mostly within the same interval. Skipping the system call then saves a fifth
-        // of the cost of a visit.
+        // Each visit of the token moves the deadline, but mostly within the same interval. Skipping
+        // the system call then saves a fifth of the cost of a visit.
         let end = self.end_of_interval(deadline);
         if self.set != Some(end) {
             self.set(end)?;

@@ -1,6 +1,8 @@
-//! Parses the XML with which an OCF or fence agent describes its parameters and actions, when it is called with `meta-data`.
+//! Parses the XML with which an OCF or fence agent describes its parameters and actions, when it is
+//! called with `meta-data`.
 //!
-//! The command line uses the description to validate a new resource and to give it default operations.
+//! The command line uses the description to validate a new resource and to give it default
+//! operations.
 
 use std::time::Duration;
 
@@ -50,7 +52,8 @@ pub struct Parameter {
     pub long: String,
 }
 
-/// An action that an agent supports, with the settings that the agent suggests for it. A configuration may use other settings.
+/// An action that an agent supports, with the settings that the agent suggests for it. A
+/// configuration may use other settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ActionHint {
     /// The name, such as `start` or `monitor`.
@@ -61,8 +64,8 @@ pub struct ActionHint {
     pub interval: Option<Duration>,
     /// The role that a promotable agent's monitor is meant for.
     pub role: Option<String>,
-    /// True for the action `on` of a fence agent that requires unfencing: each node must be switched on in the device before it may use the
-    /// protected resource.
+    /// True for the action `on` of a fence agent that requires unfencing: each node must be
+    /// switched on in the device before it may use the protected resource.
     pub automatic: bool,
 }
 
@@ -83,7 +86,8 @@ impl MetaData {
     ///
     /// # Errors
     ///
-    /// Fails if the text isn't well-formed XML, if its root isn't `resource-agent`, or if the agent, a parameter or an action has no name.
+    /// Fails if the text isn't well-formed XML, if its root isn't `resource-agent`, or if the
+    /// agent, a parameter or an action has no name.
     pub fn parse(xml: &str) -> Result<Self, MetaDataError> {
         let options = ParsingOptions {
             // Agents refer to OCF's DTD, which is not fetched.

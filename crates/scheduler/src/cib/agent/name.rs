@@ -1,6 +1,8 @@
-//! The names of agents, such as `ocf:heartbeat:IPaddr2`, and what ringwright knows about certain agents.
+//! The names of agents, such as `ocf:heartbeat:IPaddr2`, and what ringwright knows about certain
+//! agents.
 //!
-//! A name becomes part of a path and of a command line, so parsing rejects anything that could lead outside the agents' directory.
+//! A name becomes part of a path and of a command line, so parsing rejects anything that could lead
+//! outside the agents' directory.
 
 use alloc::string::{String, ToString};
 use core::fmt;
@@ -70,14 +72,16 @@ impl Agent {
         }
     }
 
-    /// Returns true for the floating IP address agent `ocf:heartbeat:IPaddr2`. ringwright implements this agent itself and holds the
-    /// address on a lease, so the address disappears if the node dies. What any other agent has started may keep running.
+    /// Returns true for the floating IP address agent `ocf:heartbeat:IPaddr2`. ringwright
+    /// implements this agent itself and holds the address on a lease, so the address disappears if
+    /// the node dies. What any other agent has started may keep running.
     #[must_use]
     pub fn is_address(&self) -> bool {
         self.class == Class::Ocf && self.provider == "heartbeat" && self.kind == "IPaddr2"
     }
 
-    /// Returns true for the health checks `ocf:ringwright:http` and `ocf:pacemaker:ping`. They start nothing, so they need no fencing.
+    /// Returns true for the health checks `ocf:ringwright:http` and `ocf:pacemaker:ping`. They
+    /// start nothing, so they need no fencing.
     #[must_use]
     pub fn is_health_check(&self) -> bool {
         let name = (self.provider.as_str(), self.kind.as_str());
@@ -100,13 +104,15 @@ impl Agent {
         self.class == Class::Ocf && known.contains(&self.kind.as_str())
     }
 
-    /// Returns true for a fence agent. Its resource describes a fence device, and isn't started on any node.
+    /// Returns true for a fence agent. Its resource describes a fence device, and isn't started on
+    /// any node.
     #[must_use]
     pub fn is_device(&self) -> bool {
         self.class == Class::Stonith
     }
 
-    /// Returns true unless this is a fence agent or a health check, which leave nothing running on a node.
+    /// Returns true unless this is a fence agent or a health check, which leave nothing running on
+    /// a node.
     #[must_use]
     pub fn starts_something(&self) -> bool {
         !self.is_device() && !self.is_health_check()
@@ -149,8 +155,9 @@ pub enum AgentError {
         /// Number of parts found.
         found: usize,
     },
-    /// A part is empty or could escape the agents' directory. Names consist of letters, digits, `-`, `_`, `.`, `+` and `@` (for
-    /// systemd units also `:` and `\`) and must not begin with `.` or `-`.
+    /// A part is empty or could escape the agents' directory. Names consist of letters, digits,
+    /// `-`, `_`, `.`, `+` and `@` (for systemd units also `:` and `\`) and must not begin with `.`
+    /// or `-`.
     Name(String),
     /// A resource refers to a missing template.
     NoTemplate(String),

@@ -1,4 +1,5 @@
-//! Checks the parameters of a resource against its agent's description, so that mistakes are found before the resource is created.
+//! Checks the parameters of a resource against its agent's description, so that mistakes are found
+//! before the resource is created.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -66,7 +67,8 @@ impl MetaData {
         let given = parameters.iter().filter_map(|(name, value)| {
             let reason = match known(name) {
                 Some(parameter) => invalid_value(parameter, value)?,
-                // The shell library that all agents include reads these parameters, so the agents don't list them.
+                // The shell library that all agents include reads these parameters, so the agents
+                // don't list them.
                 None if ["OCF_CHECK_LEVEL", "trace_dir", "trace_file", "trace_ra"]
                     .contains(&name.as_str()) =>
                 {
@@ -109,8 +111,9 @@ impl MetaData {
 
 /// Returns the reason why `value` doesn't fit the parameter's type, or `None` if it does.
 ///
-/// Agents often declare wrong types, so there are two exceptions. If the agent's own default doesn't fit (`5s` for an `integer`), every
-/// value is accepted. A word that occurs in the parameter's description (`safe` for a `boolean`) is accepted too.
+/// Agents often declare wrong types, so there are two exceptions. If the agent's own default
+/// doesn't fit (`5s` for an `integer`), every value is accepted. A word that occurs in the
+/// parameter's description (`safe` for a `boolean`) is accepted too.
 fn invalid_value(parameter: &Parameter, value: &str) -> Option<InvalidReason> {
     let default = parameter.default.as_deref().unwrap_or_default();
     let expected = expected_form(parameter, value)?;

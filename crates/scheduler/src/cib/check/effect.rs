@@ -1,4 +1,5 @@
-//! Finds settings that are valid but have no effect, either because ringwright ignores them or because they are in the wrong place.
+//! Finds settings that are valid but have no effect, either because ringwright ignores them or
+//! because they are in the wrong place.
 
 use alloc::format;
 use alloc::string::String;
@@ -29,7 +30,8 @@ const CLONE_ONLY: [&str; 12] = [
     "promoted-node-max",
 ];
 
-/// Describes the options, meta-attributes and node attributes that ringwright's daemon doesn't act on.
+/// Describes the options, meta-attributes and node attributes that ringwright's daemon doesn't act
+/// on.
 pub fn without_effect(cib: &Cib) -> Vec<String> {
     let mut lines = Vec::new();
     for Pair { name, .. } in pairs("", &cib.crm_config) {
@@ -58,7 +60,8 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         .into_iter()
         .chain(operations)
         .chain(pairs("operation defaults", &cib.op_defaults));
-    // `record-pending=true` needs no warning, because ringwright always shows the actions in progress.
+    // `record-pending=true` needs no warning, because ringwright always shows the actions in
+    // progress.
     let named = named.filter(|pair| pair.name != "record-pending" || !is_true(Some(pair.value)));
     lines.extend(named.filter_map(|Pair { of, name, .. }| {
         Some(format!("{of}: {name} has no effect: {}", unused(name)?))
@@ -112,7 +115,8 @@ fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
             _ => None,
         };
         lines.extend(lacks.map(|why| format!("{of}: on-fail={why}")));
-        // crmsh turns every option that it doesn't know into a parameter for the agent, so misspelt options end up here.
+        // crmsh turns every option that it doesn't know into a parameter for the agent, so misspelt
+        // options end up here.
         let is_usual =
             |name: &str| ["OCF_CHECK_LEVEL", "depth"].contains(&name) || name.starts_with("trace_");
         let others = pairs(of, &op.params).filter(|it| !is_usual(it.name));

@@ -1,4 +1,5 @@
-//! Finds cycles among the order constraints and groups. The resources in a cycle wait for each other, so none of them ever starts.
+//! Finds cycles among the order constraints and groups. The resources in a cycle wait for each
+//! other, so none of them ever starts.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -20,7 +21,8 @@ struct Edge<'a> {
     by: &'a str,
 }
 
-/// Describes a cycle of order constraints. Pacemaker accepts such constraints, and starts none of their resources.
+/// Describes a cycle of order constraints. Pacemaker accepts such constraints, and starts none of
+/// their resources.
 pub fn loops(cib: &Cib) -> Option<String> {
     let mut parts = BTreeMap::new();
     let mut edges = Vec::new();
@@ -32,7 +34,8 @@ pub fn loops(cib: &Cib) -> Option<String> {
             add_order(order, &parts, &mut edges);
         }
     }
-    // Repeatedly remove the edges of resources that wait for nothing, or for which nothing waits. Only the cycles remain.
+    // Repeatedly remove the edges of resources that wait for nothing, or for which nothing waits.
+    // Only the cycles remain.
     loop {
         let firsts: BTreeSet<_> = edges.iter().map(|edge| edge.first).collect();
         let thens: BTreeSet<_> = edges.iter().map(|edge| edge.then).collect();
@@ -51,7 +54,8 @@ pub fn loops(cib: &Cib) -> Option<String> {
     })
 }
 
-/// Records in `parts` which primitives the resource consists of, and adds an edge between consecutive members of an ordered group.
+/// Records in `parts` which primitives the resource consists of, and adds an edge between
+/// consecutive members of an ordered group.
 fn add_resource<'a>(
     cib: &Cib,
     resource: &'a Resource,

@@ -1,4 +1,5 @@
-//! Finds mistakes in a configuration that are valid according to its XML schema, such as order cycles and options without effect.
+//! Finds mistakes in a configuration that are valid according to its XML schema, such as order
+//! cycles and options without effect.
 //!
 //! Each function returns one line of text per mistake, for the caller to show to the operator.
 

@@ -1,4 +1,5 @@
-//! Finds invalid values of cluster options, meta-attributes, operations and fence devices in an existing configuration.
+//! Finds invalid values of cluster options, meta-attributes, operations and fence devices in an
+//! existing configuration.
 //!
 //! The allowed values are defined in the module `options`.
 
@@ -51,7 +52,8 @@ pub(super) fn meta(cib: &Cib) -> Vec<Pair<'_>> {
     found
 }
 
-/// Returns the first part of a `pcmk_host_map` that doesn't name a node and its plug. Pacemaker ignores it, and can't fence that node.
+/// Returns the first part of a `pcmk_host_map` that doesn't name a node and its plug. Pacemaker
+/// ignores it, and can't fence that node.
 fn without_plug(map: &str) -> Option<&str> {
     let mut parts = map.split([';', ' ', '\t']).filter(|part| !part.is_empty());
     parts.find(|part| {
@@ -80,8 +82,8 @@ fn device_error(name: &str, value: &str) -> Option<String> {
     }
 }
 
-/// Describes each fence device whose host list or host map names an unknown node. A node is known if it is in the configuration or in
-/// `seen`.
+/// Describes each fence device whose host list or host map names an unknown node. A node is known
+/// if it is in the configuration or in `seen`.
 pub fn unknown_hosts(cib: &Cib, seen: &[&str]) -> Vec<String> {
     let known = |name: &str| {
         let listed = cib.nodes.iter().filter_map(|node| node.attrs.get("uname"));

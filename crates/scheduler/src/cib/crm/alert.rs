@@ -1,5 +1,6 @@
-//! Reads and writes crmsh's statement for alerts, which are programs that are run on cluster events: `alert ID PATH [attributes …] [meta …]
-//! [select …] [to [{] RECIPIENT [attributes …] [meta …] [}]]…`.
+//! Reads and writes crmsh's statement for alerts, which are programs that are run on cluster
+//! events: `alert ID PATH [attributes …] [meta …] [select …] [to [{] RECIPIENT [attributes …] [meta
+//! …] [}]]…`.
 
 use std::fmt::Write as _;
 

@@ -1,12 +1,13 @@
-//! Executes the commands of `crm configure` that change existing elements, such as `delete` and `rename`. The statements that define
-//! elements are in the module `read`.
+//! Executes the commands of `crm configure` that change existing elements, such as `delete` and
+//! `rename`. The statements that define elements are in the module `read`.
 
 use super::words::Words;
 use crate::cib::edit::create::GroupPosition;
 use crate::cib::edit::{EditError, constraint, group, operation, resource, tag};
 use crate::cib::{Cib, Resource};
 
-/// The names of the commands. The last four only matter in an interactive session, and are accepted without effect.
+/// The names of the commands. The last four only matter in an interactive session, and are accepted
+/// without effect.
 pub(super) const COMMANDS: [&str; 8] = [
     "modgroup", "monitor", "delete", "rename", "commit", "verify", "show", "end",
 ];
@@ -62,7 +63,8 @@ pub(super) fn change(cib: &mut Cib, command: &str, words: &mut Words) -> Result<
     }
 }
 
-/// Deletes a constraint, tag or resource. Unlike in pcs, deleting a group or clone keeps its members.
+/// Deletes a constraint, tag or resource. Unlike in pcs, deleting a group or clone keeps its
+/// members.
 fn delete(cib: &mut Cib, id: &str) -> Result<(), EditError> {
     let ids = [id.to_owned()];
     if cib.constraints.iter().any(|it| it.attrs().id() == id) {

@@ -1,4 +1,5 @@
-//! Reads and writes the parts that several crmsh statements have in common: sets of `NAME=VALUE` pairs, and operations.
+//! Reads and writes the parts that several crmsh statements have in common: sets of `NAME=VALUE`
+//! pairs, and operations.
 
 use std::fmt::Write as _;
 
@@ -11,7 +12,8 @@ use crate::cib::{Attrs, Element, NvSet, Operation, Text};
 /// The placeholder that `crm configure show` prints instead of a password.
 const HIDDEN_PASSWORD: &str = "******";
 
-/// The names that are options of an operation. Any other pair after `op` is a parameter for the agent.
+/// The names that are options of an operation. Any other pair after `op` is a parameter for the
+/// agent.
 const OPTIONS: [&str; 9] = [
     "interval",
     "timeout",

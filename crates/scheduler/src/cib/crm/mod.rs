@@ -1,7 +1,7 @@
 //! Reads and writes configurations in the syntax of crmsh's `crm configure`.
 //!
-//! [`load`] applies such a text to a [`Cib`](crate::cib::Cib), and [`write()`] formats a `Cib` in that syntax. The command line uses both, so
-//! that existing crmsh scripts and guides keep working.
+//! [`load`] applies such a text to a [`Cib`](crate::cib::Cib), and [`write()`] formats a `Cib` in
+//! that syntax. The command line uses both, so that existing crmsh scripts and guides keep working.
 
 mod alert;
 mod change;

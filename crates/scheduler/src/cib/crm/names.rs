@@ -9,7 +9,8 @@ use crate::cib::Attrs;
 pub(super) struct UsedIds(BTreeSet<String>);
 
 impl UsedIds {
-    /// Returns the id of an element. If it has none, it is first given `base_id`, with a number appended if that id is taken.
+    /// Returns the id of an element. If it has none, it is first given `base_id`, with a number
+    /// appended if that id is taken.
     pub(super) fn name(&mut self, attrs: &mut Attrs, base_id: &str) -> String {
         if attrs.get("id").is_none() {
             let numbered = (0..).map(|number| format!("{base_id}-{number}"));

@@ -1,6 +1,7 @@
 //! Compares configurations while ignoring generated ids and empty sets.
 //!
-//! The writer uses this to check that a statement reads back as the same element, and the reader to leave unchanged elements alone.
+//! The writer uses this to check that a statement reads back as the same element, and the reader to
+//! leave unchanged elements alone.
 
 use crate::cib::Cib;
 
@@ -30,13 +31,15 @@ const SETS: [&str; 4] = [
     "operations",
 ];
 
-/// Returns one line for each XML element of a configuration, in a canonical form: attributes are sorted, and generated ids are left out.
+/// Returns one line for each XML element of a configuration, in a canonical form: attributes are
+/// sorted, and generated ids are left out.
 pub(super) fn normalized(cib: &Cib) -> Vec<String> {
     let xml = cib.to_xml();
     let is_relevant = |line: &&str| {
         let name = line.trim().trim_start_matches('<').split([' ', '/']).next();
         let is_set = name.is_some_and(|name| SETS.contains(&name));
-        // End tags are dropped, because an element only has a separate end tag if it has children, which may just be empty sets.
+        // End tags are dropped, because an element only has a separate end tag if it has children,
+        // which may just be empty sets.
         let is_end = line.trim().starts_with("</");
         !(is_end || is_set && line.ends_with("/>"))
     };

@@ -1,7 +1,7 @@
 //! Parses a text in crmsh's syntax, and adds the elements that it defines to a configuration.
 //!
-//! The text is split into statements by the module `words`. This module handles nodes, resources and options, and delegates constraints,
-//! rules and alerts to their own modules.
+//! The text is split into statements by the module `words`. This module handles nodes, resources
+//! and options, and delegates constraints, rules and alerts to their own modules.
 
 use super::change::{COMMANDS, change};
 use super::names::UsedIds;
@@ -14,7 +14,8 @@ use crate::cib::{
     Resource, Tag, Text,
 };
 
-/// Agents with the provider `pacemaker`, which crmsh accepts without it. The default provider is `heartbeat`.
+/// Agents with the provider `pacemaker`, which crmsh accepts without it. The default provider is
+/// `heartbeat`.
 const PACEMAKER_AGENTS: [&str; 9] = [
     "HealthCPU",
     "HealthIOWait",
@@ -27,8 +28,8 @@ const PACEMAKER_AGENTS: [&str; 9] = [
     "remote",
 ];
 
-/// Kinds of statements that refer to other resources, in the order in which they are read. All other definitions are read before these, so
-/// that a text may use a resource before defining it.
+/// Kinds of statements that refer to other resources, in the order in which they are read. All
+/// other definitions are read before these, so that a text may use a resource before defining it.
 const DEFERRED: [&[&str]; 3] = [
     &["group"],
     &["clone", "ms", "master", "bundle"],
@@ -63,7 +64,8 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     let is_in = |kinds: &[&str], statement: &Statement| {
         kinds.contains(&statement.text.split(' ').next().unwrap_or_default())
     };
-    // Only the definitions between two commands are reordered, because a command such as `delete` depends on what came before it.
+    // Only the definitions between two commands are reordered, because a command such as `delete`
+    // depends on what came before it.
     for definitions in statements.split_mut(|it| is_in(&COMMANDS, it)) {
         definitions.sort_by_key(|it| DEFERRED.iter().position(|kinds| is_in(kinds, it)));
     }
@@ -221,7 +223,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads the `params`, `meta` and `description` of a group or clone. Returns the parameter sets and the meta-attribute sets.
+    /// Reads the `params`, `meta` and `description` of a group or clone. Returns the parameter sets
+    /// and the meta-attribute sets.
     fn params_and_meta(
         &mut self,
         words: &mut Words,
@@ -341,7 +344,8 @@ impl Reader<'_> {
         all.push(made);
     }
 
-    /// Reads `property`, `rsc_defaults` or `op_defaults`. If the set exists already, the new values are merged into it.
+    /// Reads `property`, `rsc_defaults` or `op_defaults`. If the set exists already, the new values
+    /// are merged into it.
     fn read_options(&mut self, kind: &str, words: &mut Words) -> Result<(), EditError> {
         let (sets, first) = match kind {
             "property" => (&mut self.cib.crm_config, "cib-bootstrap-options"),
@@ -368,7 +372,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads `fencing_topology`, which replaces all fencing levels. Levels that come before the first target apply to every node.
+    /// Reads `fencing_topology`, which replaces all fencing levels. Levels that come before the
+    /// first target apply to every node.
     fn read_fencing_levels(&mut self, words: &mut Words) {
         let nodes = self.cib.nodes.iter();
         let nodes = nodes.filter_map(|node| node.attrs.get("uname").map(str::to_owned));
@@ -427,7 +432,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Reads an `xml` statement, which contains an element for which crmsh has no syntax of its own.
+    /// Reads an `xml` statement, which contains an element for which crmsh has no syntax of its
+    /// own.
     fn read_xml_statement(&mut self, xml: &str) -> Result<(), EditError> {
         let name = |c: char| !c.is_ascii_alphanumeric() && !"_-".contains(c);
         let element = xml
@@ -523,14 +529,16 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
     }
     let mut all = cib.resources.iter_mut();
     match all.find_map(|it| find(it, made.attrs.id())) {
-        // If the definition is equivalent, keep the old primitive, so that the ids of its sets and operations don't change.
+        // If the definition is equivalent, keep the old primitive, so that the ids of its sets and
+        // operations don't change.
         Some(known) if is_same(known, &made, |cib, it| cib.resources.push(it.into())) => {}
         Some(known) => *known = made,
         None => cib.resources.push(Resource::Primitive(made)),
     }
 }
 
-/// Removes a top-level resource from the configuration and returns it, so that it can be put into a group, clone or bundle.
+/// Removes a top-level resource from the configuration and returns it, so that it can be put into a
+/// group, clone or bundle.
 fn detach(cib: &mut Cib, id: &str) -> Result<Resource, EditError> {
     if let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) {
         return Ok(cib.resources.remove(place));
@@ -557,7 +565,8 @@ fn find_group<'a>(cib: &'a mut Cib, id: &str) -> Option<&'a mut Group> {
     groups.into_iter().find(|group| group.attrs.id() == id)
 }
 
-/// Dissolves a group, clone or bundle into its members. Returns its position, or `usize::MAX` if it doesn't exist.
+/// Dissolves a group, clone or bundle into its members. Returns its position, or `usize::MAX` if it
+/// doesn't exist.
 fn dissolve(cib: &mut Cib, id: &str) -> usize {
     let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) else {
         return usize::MAX;

@@ -1,4 +1,5 @@
-//! Reads and writes crmsh's statements for constraints: `location`, `colocation`, `order` and `rsc_ticket`.
+//! Reads and writes crmsh's statements for constraints: `location`, `colocation`, `order` and
+//! `rsc_ticket`.
 
 use std::fmt::Write as _;
 
@@ -13,13 +14,15 @@ use crate::cib::{Attrs, Colocation, Constraint, Location, Order, ResourceSet, Te
 /// A resource, and the role or action after its colon.
 type Member = (String, Option<String>);
 
-/// The XML attributes in which a kind of constraint stores its resources, and their roles or actions.
+/// The XML attributes in which a kind of constraint stores its resources, and their roles or
+/// actions.
 struct AttributeNames {
     /// The attribute of a resource set that holds the role or action of its members.
     of_set: &'static str,
     /// The attributes for the first resource: its id, and its role or action.
     first: [&'static str; 2],
-    /// The corresponding attribute names for the constraint's second resource; empty if the constraint has only one resource.
+    /// The corresponding attribute names for the constraint's second resource; empty if the
+    /// constraint has only one resource.
     then: [&'static str; 2],
 }
 
@@ -92,7 +95,8 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
     let named = kinds
         .into_iter()
         .find(|kind| kind.eq_ignore_ascii_case(head));
-    // Old configurations have a score instead of a kind: 0 means optional, and anything else mandatory.
+    // Old configurations have a score instead of a kind: 0 means optional, and anything else
+    // mandatory.
     let scored = rule::score_to_xml(head).map(|score| {
         if score == "0" {
             "Optional"
@@ -105,8 +109,9 @@ fn order_kind(head: &str) -> Result<&'static str, EditError> {
         .ok_or_else(|| EditError::new(format!("`{head}:`: expected {}", kinds.join(", "))))
 }
 
-/// Reads the resources and options of a constraint. If there are exactly `plain_count` resources and no brackets, they are stored in `attrs` and no
-/// sets are returned. Otherwise they become resource sets.
+/// Reads the resources and options of a constraint. If there are exactly `plain_count` resources
+/// and no brackets, they are stored in `attrs` and no sets are returned. Otherwise they become
+/// resource sets.
 fn parse_sets(
     words: &mut Words,
     names: &mut UsedIds,
@@ -261,8 +266,8 @@ pub(super) fn write(constraint: &Constraint) -> Option<String> {
     }
 }
 
-/// Formats the remaining attribute `option` of a constraint. Returns `None` if the constraint has any other attribute that isn't `known`,
-/// because crmsh has no syntax for it.
+/// Formats the remaining attribute `option` of a constraint. Returns `None` if the constraint has
+/// any other attribute that isn't `known`, because crmsh has no syntax for it.
 fn format_option(
     attrs: &Attrs,
     parts: &AttributeNames,

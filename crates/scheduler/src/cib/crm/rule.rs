@@ -1,12 +1,13 @@
-//! Reads and writes rules in crmsh's syntax: `rule [$id=ID] [$role=ROLE] [SCORE:] EXPRESSION`. Rules occur in location constraints and in
-//! sets of attributes.
+//! Reads and writes rules in crmsh's syntax: `rule [$id=ID] [$role=ROLE] [SCORE:] EXPRESSION`.
+//! Rules occur in location constraints and in sets of attributes.
 
 use super::names::UsedIds;
 use super::words::{Words, quoted};
 use crate::cib::edit::EditError;
 use crate::cib::{Attrs, DateExpression, Expression, Rule};
 
-/// The names that can be part of a date expression. The first pair with another name ends the expression, and belongs to the enclosing set.
+/// The names that can be part of a date expression. The first pair with another name ends the
+/// expression, and belongs to the enclosing set.
 const DATES: [&str; 14] = [
     "start",
     "end",
@@ -133,7 +134,8 @@ fn date(how: &str, words: &mut Words) -> Result<Expression, EditError> {
     Ok(Expression::Date(made))
 }
 
-/// Converts a score from crmsh's notation, which allows `inf`, to that of the XML. Returns `None` if the word isn't a score.
+/// Converts a score from crmsh's notation, which allows `inf`, to that of the XML. Returns `None`
+/// if the word isn't a score.
 pub(super) fn score_to_xml(word: &str) -> Option<String> {
     let (sign, number) = match word.strip_prefix('-') {
         Some(number) => ("-", number),

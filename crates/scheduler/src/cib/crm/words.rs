@@ -1,4 +1,5 @@
-//! The lexer for crmsh's syntax: splits a text into statements, and a statement into words. The parsers consume these through [`Words`].
+//! The lexer for crmsh's syntax: splits a text into statements, and a statement into words. The
+//! parsers consume these through [`Words`].
 
 use crate::cib::Attrs;
 use crate::cib::edit::EditError;
@@ -102,14 +103,16 @@ impl Words {
         is_it
     }
 
-    /// If the next word ends in a colon, such as the score `100:`, consumes it and returns it without the colon.
+    /// If the next word ends in a colon, such as the score `100:`, consumes it and returns it
+    /// without the colon.
     pub(super) fn take_label(&mut self) -> Option<String> {
         let head = self.peek()?.strip_suffix(':')?.to_owned();
         self.at += 1;
         Some(head)
     }
 
-    /// If the next word is `NAME=VALUE` and the predicate `is` accepts the name, consumes it and returns both parts.
+    /// If the next word is `NAME=VALUE` and the predicate `is` accepts the name, consumes it and
+    /// returns both parts.
     pub(super) fn take_pair(&mut self, is: impl Fn(&str) -> bool) -> Option<(String, String)> {
         let (name, value) = self.peek()?.split_once('=').filter(|(name, _)| is(name))?;
         let pair = (name.to_owned(), value.to_owned());

@@ -1,7 +1,7 @@
 //! Formats a configuration in crmsh's syntax, like `crm configure show`.
 //!
-//! Each statement is checked by parsing it again. If that doesn't yield the same element, the element is written as an `xml` statement
-//! instead, so that nothing is lost.
+//! Each statement is checked by parsing it again. If that doesn't yield the same element, the
+//! element is written as an `xml` statement instead, so that nothing is lost.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -16,7 +16,8 @@ use crate::cib::{
     Attrs, Bundle, Cib, Clone, Element, FencingLevel, Group, Node, NvSet, Primitive, Resource,
 };
 
-/// A function that selects one list of option sets in a configuration, such as the resource defaults.
+/// A function that selects one list of option sets in a configuration, such as the resource
+/// defaults.
 type Sets = fn(&mut Cib) -> &mut Vec<NvSet>;
 
 /// One element of the configuration that is to be written.
@@ -25,7 +26,8 @@ struct Fragment {
     text: Option<String>,
     /// The XML section that contains the element, such as `resources`.
     section: &'static str,
-    /// A configuration that contains only this element, for the round-trip check and the XML fallback.
+    /// A configuration that contains only this element, for the round-trip check and the XML
+    /// fallback.
     alone: Cib,
 }
 
@@ -38,7 +40,8 @@ pub fn write(cib: &Cib) -> String {
         .filter_map(|rest| rest.split('"').next())
         .map(str::to_owned)
         .collect();
-    // The resources in containers that are written as XML. That XML defines them, so they get no statement of their own.
+    // The resources in containers that are written as XML. That XML defines them, so they get no
+    // statement of their own.
     let mut inside = BTreeSet::new();
     let mut statements = Vec::new();
     for fragment in container_fragments(cib, &named) {
@@ -123,7 +126,8 @@ impl Fragment {
     }
 }
 
-/// Replaces each member of a group, clone or bundle by a stub that only has its id, and returns these stubs.
+/// Replaces each member of a group, clone or bundle by a stub that only has its id, and returns
+/// these stubs.
 fn members(resource: &mut Resource) -> Vec<Resource> {
     let bare = |it: &Primitive| {
         let mut bare = Primitive::default();
@@ -297,7 +301,8 @@ fn primitive(kind: &str, it: &Primitive, named: &[String]) -> Option<String> {
         let pairs = format_pairs(&it.operations_attrs, &[]).replace(' ', " $");
         let _ = write!(text, " \\\n\toperations{pairs}");
     }
-    // With an `id-ref`, the model holds a copy of the referenced operations, which must not be written again.
+    // With an `id-ref`, the model holds a copy of the referenced operations, which must not be
+    // written again.
     if it.operations_attrs.get("id-ref").is_none() {
         for operation in &it.operations {
             text += &write_operation(operation, named)?;
@@ -372,7 +377,8 @@ fn options(kind: &str, set: &NvSet, named: &[String]) -> Option<String> {
     Some(text)
 }
 
-/// Formats the fencing levels. The syntax has no level numbers, so it is only faithful if each target's levels are numbered from 1.
+/// Formats the fencing levels. The syntax has no level numbers, so it is only faithful if each
+/// target's levels are numbered from 1.
 fn format_fencing_levels(levels: &[FencingLevel]) -> Option<String> {
     let mut text = "fencing_topology".to_owned();
     let mut last = None;

@@ -1,12 +1,13 @@
-//! Creates, changes and deletes alerts and their recipients, with the syntax of `pcs alert`. An alert is a program that is run on cluster
-//! events.
+//! Creates, changes and deletes alerts and their recipients, with the syntax of `pcs alert`. An
+//! alert is a program that is run on cluster events.
 
 use super::ids::Ids;
 use super::pairs::{Pair, pair};
 use super::{EditResult, refuse};
 use crate::cib::{Attrs, Cib, Element, Text};
 
-/// The parsed arguments for an alert or a recipient: `NAME=VALUE… [options NAME=VALUE…] [meta NAME=VALUE…]`.
+/// The parsed arguments for an alert or a recipient: `NAME=VALUE… [options NAME=VALUE…] [meta
+/// NAME=VALUE…]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Words {
     /// The attributes of the element itself: `id`, `description`, and `path` or `value`.
@@ -87,7 +88,8 @@ impl Words {
     }
 }
 
-/// Sets `pairs` in the element's child set called `kind`, creating that set if necessary. An empty value removes its pair.
+/// Sets `pairs` in the element's child set called `kind`, creating that set if necessary. An empty
+/// value removes its pair.
 fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
     if pairs.is_empty() {
         return;

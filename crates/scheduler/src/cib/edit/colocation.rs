@@ -1,4 +1,5 @@
-//! Adds and deletes colocation constraints, which keep resources together or apart, with the syntax of `pcs constraint colocation`.
+//! Adds and deletes colocation constraints, which keep resources together or apart, with the syntax
+//! of `pcs constraint colocation`.
 
 use super::constraint::add;
 use super::pairs::take_options;
@@ -16,7 +17,8 @@ const OPTIONS: [&str; 6] = [
     "with-rsc-role",
 ];
 
-/// Adds a colocation constraint: `[add] [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE] [NAME=VALUE…]`, or sets.
+/// Adds a colocation constraint: `[add] [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE]
+/// [NAME=VALUE…]`, or sets.
 pub fn colocation(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     match words {
         ["set", ..] => {

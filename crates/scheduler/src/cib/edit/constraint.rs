@@ -1,5 +1,5 @@
-//! What the edits of all kinds of constraints share: adding one without creating a duplicate, deleting one, and keeping constraints
-//! consistent when a resource is deleted or renamed.
+//! What the edits of all kinds of constraints share: adding one without creating a duplicate,
+//! deleting one, and keeping constraints consistent when a resource is deleted or renamed.
 
 use super::ids::Ids;
 use super::pairs::Pair;
@@ -42,8 +42,8 @@ fn parts(constraint: &mut Constraint) -> (&mut Attrs, &mut Vec<ResourceSet>) {
     }
 }
 
-/// Adds a constraint with these options. `base_id` is the start of its id unless the options have one. `force` allows
-/// duplicates.
+/// Adds a constraint with these options. `base_id` is the start of its id unless the options have
+/// one. `force` allows duplicates.
 pub(super) fn add(
     cib: &mut Cib,
     mut made: Constraint,
@@ -93,7 +93,8 @@ fn identity(constraint: &Constraint) -> (Vec<Option<&str>>, Vec<&[Text]>) {
     (attrs.collect(), sets.collect())
 }
 
-/// Returns the id that pcs gives a constraint on sets: `base_id`, followed by the first and last letter of each of the first three members.
+/// Returns the id that pcs gives a constraint on sets: `base_id`, followed by the first and last
+/// letter of each of the first three members.
 fn id_with_members(base_id: &str, sets: &[ResourceSet]) -> String {
     let members = sets.iter().flat_map(|set| &set.members).take(3);
     let ends = members.flat_map(|id| id.chars().next().into_iter().chain(id.chars().last()));
@@ -118,7 +119,8 @@ pub fn delete(cib: &mut Cib, ids: &[String]) -> EditResult {
     Ok(())
 }
 
-/// Deletes a rule, and also its location constraint if no other rule is left in it. Returns false if there is no such rule.
+/// Deletes a rule, and also its location constraint if no other rule is left in it. Returns false
+/// if there is no such rule.
 pub(super) fn delete_rule(cib: &mut Cib, id: &str) -> bool {
     let mut found = false;
     cib.constraints.retain_mut(|constraint| {
@@ -134,8 +136,9 @@ pub(super) fn delete_rule(cib: &mut Cib, id: &str) -> bool {
     found
 }
 
-/// Removes the resource `id` from every constraint for which the predicate `of` is true. A constraint that names the resource directly, or
-/// whose sets become empty, is deleted. Returns the ids of the deleted constraints.
+/// Removes the resource `id` from every constraint for which the predicate `of` is true. A
+/// constraint that names the resource directly, or whose sets become empty, is deleted. Returns the
+/// ids of the deleted constraints.
 pub(super) fn remove_references(
     cib: &mut Cib,
     id: &str,
@@ -162,7 +165,8 @@ pub(super) fn remove_references(
     gone
 }
 
-/// Removes the resources `ids` from every constraint for which the predicate `of` is true. Fails if no such constraint names any of them.
+/// Removes the resources `ids` from every constraint for which the predicate `of` is true. Fails if
+/// no such constraint names any of them.
 pub(super) fn delete_constraints_of(
     cib: &mut Cib,
     ids: &[&str],

@@ -1,7 +1,7 @@
 //! Creates resources and fence devices, with the syntax of `pcs resource create`.
 //!
-//! [`Create::read`] parses the arguments. [`create`] checks them against the agent's description, adds the operations that the agent
-//! suggests, and inserts the resource into the configuration.
+//! [`Create::read`] parses the arguments. [`create`] checks them against the agent's description,
+//! adds the operations that the agent suggests, and inserts the resource into the configuration.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,8 @@ use crate::cib::primitive::agent_of;
 use crate::cib::value::{Strictness, parse_duration};
 use crate::cib::{Cib, Clone, Group, NvSet, Operation, Primitive, Resource, near};
 
-/// Parameters of a fence device that are read by Pacemaker's fencer, not by the agent. There are three more for each of [`FENCER_ACTIONS`].
+/// Parameters of a fence device that are read by Pacemaker's fencer, not by the agent. There are
+/// three more for each of [`FENCER_ACTIONS`].
 const FENCER_PARAMETERS: [&str; 7] = [
     "pcmk_action_limit",
     "pcmk_delay_base",
@@ -25,7 +26,8 @@ const FENCER_PARAMETERS: [&str; 7] = [
     "pcmk_host_map",
 ];
 
-/// Actions whose name, timeout and number of retries can be set for each device, such as `pcmk_reboot_action`.
+/// Actions whose name, timeout and number of retries can be set for each device, such as
+/// `pcmk_reboot_action`.
 const FENCER_ACTIONS: [&str; 6] = ["reboot", "off", "on", "list", "monitor", "status"];
 
 /// Agent parameters that the fencer sets.
@@ -87,8 +89,8 @@ pub struct GroupPosition {
     pub after: Option<String>,
 }
 
-/// Parses an agent's name such as `ocf:heartbeat:IPaddr2`. Also accepts the format of `pcs status` (`ocf::heartbeat:IPaddr2`) and
-/// the short name `IPaddr2`.
+/// Parses an agent's name such as `ocf:heartbeat:IPaddr2`. Also accepts the format of `pcs status`
+/// (`ocf::heartbeat:IPaddr2`) and the short name `IPaddr2`.
 pub fn agent(word: &str) -> EditResult<Agent> {
     let whole = match word {
         "IPaddr2" => "ocf:heartbeat:IPaddr2".to_owned(),
@@ -102,14 +104,14 @@ pub fn agent(word: &str) -> EditResult<Agent> {
 }
 
 impl Create {
-    /// Parses the words after the agent: `NAME=VALUE…`, `op NAME NAME=VALUE…`, `meta NAME=VALUE…`, `clone` or `promotable` with
-    /// an id and meta attributes of the clone, `group NAME`.
+    /// Parses the words after the agent: `NAME=VALUE…`, `op NAME NAME=VALUE…`, `meta NAME=VALUE…`,
+    /// `clone` or `promotable` with an id and meta attributes of the clone, `group NAME`.
     pub fn read(id: &str, agent_word: &str, words: &[String]) -> EditResult<Self> {
         Self::read_as(id, agent_word, words, false)
     }
 
-    /// Like [`Create::read`]. If `future` is set, as by that option of pcs, a `meta` after `clone` or `promotable` applies to the clone
-    /// instead of the primitive.
+    /// Like [`Create::read`]. If `future` is set, as by that option of pcs, a `meta` after `clone`
+    /// or `promotable` applies to the clone instead of the primitive.
     pub fn read_as(id: &str, agent_word: &str, words: &[String], future: bool) -> EditResult<Self> {
         let mut create = Self {
             id: id.to_owned(),
@@ -307,7 +309,8 @@ pub fn create(cib: &mut Cib, wanted: &Create, described: Option<&MetaData>) -> E
     Ok(())
 }
 
-/// Refuses operations that the agent doesn't support, and a promotable clone if it has no `promote`.
+/// Refuses operations that the agent doesn't support, and a promotable clone if it has no
+/// `promote`.
 fn check_actions(wanted: &Create, agent: &MetaData) -> EditResult {
     let operations = wanted.operations.iter().map(|(name, _)| name.as_str());
     let is_promotable = wanted
@@ -355,8 +358,8 @@ pub fn check_unique(
     Ok(())
 }
 
-/// Checks the parameters against the agent's description. `all` is true if `params` are all parameters of the resource, so that missing
-/// required ones are an error, and false for an update.
+/// Checks the parameters against the agent's description. `all` is true if `params` are all
+/// parameters of the resource, so that missing required ones are an error, and false for an update.
 pub fn check_parameters(
     id: &str,
     name: &Agent,

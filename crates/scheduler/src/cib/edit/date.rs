@@ -1,4 +1,5 @@
-//! Validates the dates, date specifications and durations in rules. Pacemaker silently ignores invalid ones, so they are refused on entry.
+//! Validates the dates, date specifications and durations in rules. Pacemaker silently ignores
+//! invalid ones, so they are refused on entry.
 
 use std::ops::RangeInclusive;
 

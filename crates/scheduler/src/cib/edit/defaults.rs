@@ -1,4 +1,5 @@
-//! Changes the defaults for the meta-attributes of all resources or all operations, with the syntax of `pcs resource defaults`.
+//! Changes the defaults for the meta-attributes of all resources or all operations, with the syntax
+//! of `pcs resource defaults`.
 
 use super::ids::Ids;
 use super::pairs::{Pair, pair, pairs, put_options, take_options};
@@ -40,7 +41,8 @@ impl DefaultsKind {
     }
 }
 
-/// Changes defaults: `[update] NAME=VALUE…`, or `set create|update|delete …`. Returns the new values.
+/// Changes defaults: `[update] NAME=VALUE…`, or `set create|update|delete …`. Returns the new
+/// values.
 pub fn change(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair>> {
     let given = apply(cib, of, words)?;
     match of {
@@ -104,7 +106,8 @@ fn apply(cib: &mut Cib, of: DefaultsKind, words: &[&str]) -> EditResult<Vec<Pair
 
 /// Changes values of a set, which may have a rule.
 fn update(set: &mut NvSet, ids: &mut Ids, given: &[Pair]) {
-    // Take the rule off for a moment, because `put_options` never adds a value to a set with a rule.
+    // Take the rule off for a moment, because `put_options` never adds a value to a set with a
+    // rule.
     let rule = set.rule.take();
     let mut alone = vec![std::mem::take(set)];
     let id = alone[0].attrs.id().to_owned();

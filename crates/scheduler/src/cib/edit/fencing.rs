@@ -1,7 +1,7 @@
 //! Adds, removes and lists fencing levels, with the syntax of `pcs stonith level`.
 //!
-//! A level is a list of fence devices that must all succeed to fence a node. The levels of a node are tried in ascending order until one
-//! succeeds.
+//! A level is a list of fence devices that must all succeed to fence a node. The levels of a node
+//! are tried in ascending order until one succeeds.
 
 use super::ids::Ids;
 use super::{EditResult, find, refuse};
@@ -10,7 +10,8 @@ use crate::cib::{Attrs, Cib, FencingLevel, near};
 /// The XML attributes that select the nodes to which a level applies, with their values.
 type Target = Vec<(&'static str, String)>;
 
-/// Parses the target of a level: a node's name, also after `%` or `node%`, `regexp%PATTERN` or `attrib%NAME=VALUE`.
+/// Parses the target of a level: a node's name, also after `%` or `node%`, `regexp%PATTERN` or
+/// `attrib%NAME=VALUE`.
 fn target(word: &str) -> EditResult<Target> {
     match word.split_once('%') {
         Some(("regexp", pattern)) => Ok(vec![("target-pattern", pattern.to_owned())]),
@@ -38,8 +39,9 @@ pub struct Levels {
 }
 
 impl Levels {
-    /// Parses `[target TARGET] [stonith DEVICE…]`. Without these keywords, the first word may be a target or a device, so both
-    /// interpretations are returned. As in pcs, the caller uses the first interpretation that matches an existing fencing level.
+    /// Parses `[target TARGET] [stonith DEVICE…]`. Without these keywords, the first word may be a
+    /// target or a device, so both interpretations are returned. As in pcs, the caller uses the
+    /// first interpretation that matches an existing fencing level.
     pub fn read(index: Option<u32>, words: &[String]) -> EditResult<Vec<Self>> {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let meanings = match &words[..] {
@@ -75,7 +77,8 @@ impl Levels {
     }
 }
 
-/// Adds the level `index` with these devices for the target `word`. With `force`, the node and the devices needn't exist.
+/// Adds the level `index` with these devices for the target `word`. With `force`, the node and the
+/// devices needn't exist.
 pub fn add_level(
     cib: &mut Cib,
     index: u32,
@@ -129,7 +132,8 @@ pub fn check_exists(cib: &Cib, id: &str) -> EditResult {
     refuse(format!("no fence device named `{id}`{near}"))
 }
 
-/// Removes a device from all levels; returns the ids of levels that had no other device and were deleted.
+/// Removes a device from all levels; returns the ids of levels that had no other device and were
+/// deleted.
 pub(super) fn remove_references(cib: &mut Cib, device: &str) -> Vec<String> {
     let mut gone = Vec::new();
     cib.fencing_topology.retain_mut(|FencingLevel { attrs }| {
@@ -149,7 +153,8 @@ pub(super) fn remove_references(cib: &mut Cib, device: &str) -> Vec<String> {
     gone
 }
 
-/// Removes the levels that match one of the filters `meanings`, using the first filter that matches any. Returns how many were removed.
+/// Removes the levels that match one of the filters `meanings`, using the first filter that matches
+/// any. Returns how many were removed.
 pub fn remove_levels(cib: &mut Cib, meanings: &[Levels]) -> usize {
     let count = cib.fencing_topology.len();
     for levels in meanings {

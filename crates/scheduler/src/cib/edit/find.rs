@@ -1,4 +1,5 @@
-//! Looks up resources and nodes by name for the edits. If a name is unknown, the error suggests similar ones.
+//! Looks up resources and nodes by name for the edits. If a name is unknown, the error suggests
+//! similar ones.
 
 use super::{EditResult, refuse};
 use crate::cib::{Bundle, Cib, Clone, Group, NvSet, Primitive, Resource, near};
@@ -112,8 +113,8 @@ pub(super) fn node(cib: &Cib, name: &str) -> EditResult {
     refuse(format!("no node named `{name}`{near}"))
 }
 
-/// Checks that a constraint can name a resource. A member of a clone or bundle is refused: Pacemaker ignores it until it has
-/// run.
+/// Checks that a constraint can name a resource. A member of a clone or bundle is refused:
+/// Pacemaker ignores it until it has run.
 pub(super) fn check_constraint_target(cib: &Cib, id: &str, force: bool) -> EditResult {
     check_exists(cib, id)?;
     let whole = constraint_target(cib, id);

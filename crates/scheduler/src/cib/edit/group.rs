@@ -1,4 +1,5 @@
-//! Puts resources into groups and clones, and takes them out again, like `pcs resource group`, `clone` and `unclone`.
+//! Puts resources into groups and clones, and takes them out again, like `pcs resource group`,
+//! `clone` and `unclone`.
 
 use super::constraint::{self, rename};
 use super::create::{CloneOptions, GroupPosition, join, wrap_in_clone};
@@ -44,8 +45,8 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
     Ok(())
 }
 
-/// Fails if moving the resources `moved` would empty a group that a constraint names, because the constraint would be deleted with the
-/// group.
+/// Fails if moving the resources `moved` would empty a group that a constraint names, because the
+/// constraint would be deleted with the group.
 fn check_emptied(cib: &Cib, moved: &[String], kept_group: &str) -> EditResult {
     let is_emptied = |members: &[&str]| members.iter().all(|id| moved.iter().any(|it| it == id));
     let emptied = list(cib)
@@ -80,7 +81,8 @@ fn members(group: &Group) -> (&str, Vec<&str>) {
     (group.attrs.id(), members.collect())
 }
 
-/// Takes the given members out of a group, or all members if none are given. They become top-level resources.
+/// Takes the given members out of a group, or all members if none are given. They become top-level
+/// resources.
 pub fn remove(cib: &mut Cib, name: &str, members: &[String]) -> EditResult {
     let ResourceMut::Group(group) = find::resource(cib, name)? else {
         return refuse(format!("`{name}` is not a group"));
@@ -134,7 +136,8 @@ pub fn clone(cib: &mut Cib, id: &str, wanted: &CloneOptions) -> EditResult {
     {
         return refuse(format!("`{id}` is already cloned"));
     }
-    // Collect the ids before the resource is removed, so that the clone can't take the resource's own id.
+    // Collect the ids before the resource is removed, so that the clone can't take the resource's
+    // own id.
     let mut ids = Ids::new(cib);
     let child = match cib
         .resources
@@ -177,7 +180,8 @@ fn group_of<'a>(cib: &'a Cib, id: &str) -> Option<&'a str> {
     group.map(|(group, _)| group)
 }
 
-/// Removes a primitive from the configuration, and its group if it becomes empty, unless that is `kept_group`.
+/// Removes a primitive from the configuration, and its group if it becomes empty, unless that is
+/// `kept_group`.
 fn detach(cib: &mut Cib, id: &str, kept_group: Option<&str>) -> EditResult<Primitive> {
     let ResourceMut::Primitive(found) = find::resource(cib, id)? else {
         return refuse(format!("`{id}` is not a primitive"));

@@ -1,5 +1,5 @@
-//! Allocates XML ids for the elements that an edit adds. Ids must be unique in the whole configuration, and follow the pattern that pcs
-//! uses.
+//! Allocates XML ids for the elements that an edit adds. Ids must be unique in the whole
+//! configuration, and follow the pattern that pcs uses.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,8 @@ use crate::cib::{Cib, Status};
 pub(super) struct Ids(BTreeSet<String>);
 
 impl Ids {
-    /// Collects the ids of the configuration. The status is left out, because it may still name a resource that was just deleted.
+    /// Collects the ids of the configuration. The status is left out, because it may still name a
+    /// resource that was just deleted.
     pub(super) fn new(cib: &Cib) -> Self {
         let configuration = Cib {
             status: Status::default(),
@@ -31,7 +32,8 @@ impl Ids {
         self.0.contains(id)
     }
 
-    /// Returns a new id: `base_id` without invalid characters, with a number appended if it already exists.
+    /// Returns a new id: `base_id` without invalid characters, with a number appended if it already
+    /// exists.
     pub(super) fn unused_id(&mut self, base_id: &str) -> String {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let base_id = base_id.replace(|c| !allowed(c), "");

@@ -1,5 +1,5 @@
-//! Adds and deletes location constraints, which give a resource a preference for or against nodes, with the syntax of
-//! `pcs constraint location`.
+//! Adds and deletes location constraints, which give a resource a preference for or against nodes,
+//! with the syntax of `pcs constraint location`.
 
 use super::constraint::{delete, delete_rule};
 use super::ids::Ids;
@@ -11,7 +11,8 @@ use crate::cib::{Cib, Constraint, Location};
 /// The XML attribute that selects a constraint's resources (`rsc` or `rsc-pattern`), and its value.
 type Target<'a> = (&'static str, &'a str);
 
-/// Adds location constraints: `RESOURCE prefers|avoids NODE[=SCORE]…`, `RESOURCE rule …` or `add ID RESOURCE NODE SCORE`.
+/// Adds location constraints: `RESOURCE prefers|avoids NODE[=SCORE]…`, `RESOURCE rule …` or
+/// `add ID RESOURCE NODE SCORE`.
 pub fn location(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
     match words {
         ["add", id, resource, node, value, options @ ..] => {
@@ -71,7 +72,8 @@ fn add(
     if !force {
         find::node(cib, node)?;
     }
-    // As in pcs, the new constraint replaces an earlier one for the same resource and node, and one with the given id.
+    // As in pcs, the new constraint replaces an earlier one for the same resource and node, and one
+    // with the given id.
     cib.constraints.retain(|it| match it {
         Constraint::Location(old) => {
             let attrs = &old.attrs;
@@ -140,7 +142,8 @@ fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> Ed
     Ok(())
 }
 
-/// Adds a rule to a constraint, or deletes one: `add CONSTRAINT [NAME=VALUE…] EXPRESSION`, `delete RULE`.
+/// Adds a rule to a constraint, or deletes one: `add CONSTRAINT [NAME=VALUE…] EXPRESSION`,
+/// `delete RULE`.
 pub fn rule(cib: &mut Cib, words: &[&str], _: bool) -> EditResult {
     match words {
         ["add", id, words @ ..] => {

@@ -1,4 +1,5 @@
-//! Validates the meta-attributes that a command sets. Pacemaker silently ignores invalid values, so they are refused on entry.
+//! Validates the meta-attributes that a command sets. Pacemaker silently ignores invalid values, so
+//! they are refused on entry.
 
 use super::pairs::Pair;
 use super::{EditResult, refuse};

@@ -1,7 +1,9 @@
-//! The edits that `ringwright`'s commands make to a configuration, with the same syntax and generated ids as pcs.
+//! The edits that `ringwright`'s commands make to a configuration, with the same syntax and
+//! generated ids as pcs.
 //!
-//! Each edit is a function that changes a [`Cib`](crate::cib::Cib) in memory and does no I/O. Some edits fail after they have made part of their
-//! change, so the caller must discard the configuration after an error.
+//! Each edit is a function that changes a [`Cib`](crate::cib::Cib) in memory and does no I/O. Some
+//! edits fail after they have made part of their change, so the caller must discard the
+//! configuration after an error.
 
 pub mod alert;
 pub mod colocation;

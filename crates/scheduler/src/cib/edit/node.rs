@@ -1,4 +1,5 @@
-//! Changes the permanent settings of nodes, like `pcs node`: standby and maintenance mode, attributes, and capacities.
+//! Changes the permanent settings of nodes, like `pcs node`: standby and maintenance mode,
+//! attributes, and capacities.
 
 use super::ids::Ids;
 use super::pairs::{Pair, put, put_all};

@@ -1,5 +1,5 @@
-//! Adds, changes and deletes the operations of resources, with the syntax of `pcs resource op`. An operation configures an action of the
-//! agent, such as the interval and timeout of `monitor`.
+//! Adds, changes and deletes the operations of resources, with the syntax of `pcs resource op`. An
+//! operation configures an action of the agent, such as the interval and timeout of `monitor`.
 
 use std::time::Duration;
 
@@ -28,7 +28,8 @@ const NAMES: [&str; 10] = [
     "reload-agent",
 ];
 
-/// The options of an operation, each with its allowed values. An empty list means that the value isn't one of a fixed set.
+/// The options of an operation, each with its allowed values. An empty list means that the value
+/// isn't one of a fixed set.
 const OPTIONS: [(&str, &[&str]); 11] = [
     ("interval", &[]),
     ("timeout", &[]),
@@ -64,8 +65,8 @@ pub(super) fn check_name(name: &str) -> EditResult {
     refuse(format!("no operation named `{name}`{near}"))
 }
 
-/// Returns the option of which `name` is probably a misspelling. The option's name and `name` have the same first four letters, and
-/// their lengths differ by at most one character.
+/// Returns the option of which `name` is probably a misspelling. The option's name and `name` have
+/// the same first four letters, and their lengths differ by at most one character.
 pub fn misspelt(name: &str) -> Option<&'static str> {
     let mut known = OPTIONS.iter().map(|(known, _)| *known);
     let is_near = |known: &&str| {
@@ -233,7 +234,8 @@ pub fn add(cib: &mut Cib, id: &str, name: &str, options: &[Pair], force: bool) -
     Ok(())
 }
 
-/// Replaces the operation with this name and role, or adds one. As in pcs, nothing changes without options.
+/// Replaces the operation with this name and role, or adds one. As in pcs, nothing changes without
+/// options.
 pub fn update(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResult {
     if options.is_empty() {
         return Ok(());
@@ -250,8 +252,8 @@ pub fn update(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResu
     add(cib, id, name, options, true)
 }
 
-/// Deletes the operation whose id is `name`, or the operations with that name. If `options` are given, only operations with exactly these
-/// options are deleted.
+/// Deletes the operation whose id is `name`, or the operations with that name. If `options` are
+/// given, only operations with exactly these options are deleted.
 pub fn delete(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResult {
     let operations = &mut primitive(cib, id)?.operations;
     let count = operations.len();

@@ -1,4 +1,5 @@
-//! Adds and deletes order constraints, which make one resource's action wait for another's, with the syntax of `pcs constraint order`.
+//! Adds and deletes order constraints, which make one resource's action wait for another's, with
+//! the syntax of `pcs constraint order`.
 
 use super::constraint::{add, delete_constraints_of};
 use super::pairs::take_options;

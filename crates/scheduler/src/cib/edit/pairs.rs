@@ -1,4 +1,5 @@
-//! Parses `NAME=VALUE` arguments, and stores them in the configuration's sets of name-value pairs. Nearly every edit uses these helpers.
+//! Parses `NAME=VALUE` arguments, and stores them in the configuration's sets of name-value pairs.
+//! Nearly every edit uses these helpers.
 
 use super::ids::Ids;
 use super::{EditResult, refuse};
@@ -101,8 +102,9 @@ pub(super) fn put_options(sets: &mut Vec<NvSet>, ids: &mut Ids, set_id: &str, pa
     }
 }
 
-/// Sets `name` to `value` in a list of sets. An existing pair is updated; otherwise a pair is added to the first set without a rule. If
-/// there is no such set, one is created with the id `set_id`. A missing or empty value removes the pair.
+/// Sets `name` to `value` in a list of sets. An existing pair is updated; otherwise a pair is added
+/// to the first set without a rule. If there is no such set, one is created with the id `set_id`. A
+/// missing or empty value removes the pair.
 pub(super) fn put(
     sets: &mut Vec<NvSet>,
     ids: &mut Ids,

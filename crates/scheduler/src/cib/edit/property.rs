@@ -1,4 +1,5 @@
-//! Sets and lists cluster options, like `pcs property`. Names and values are validated with the tables in the module `options`.
+//! Sets and lists cluster options, like `pcs property`. Names and values are validated with the
+//! tables in the module `options`.
 
 use super::ids::Ids;
 use super::pairs::{Pair, put_options};
@@ -6,8 +7,9 @@ use super::{EditResult, refuse};
 use crate::cib::options::{self, OptionError, check_option};
 use crate::cib::{Cib, near};
 
-/// Sets cluster options; an empty value removes the option. They are validated as in pcs. With `force`, unknown options and invalid values
-/// are accepted, but not read-only options or values that ringwright doesn't support.
+/// Sets cluster options; an empty value removes the option. They are validated as in pcs. With
+/// `force`, unknown options and invalid values are accepted, but not read-only options or values
+/// that ringwright doesn't support.
 pub fn set(cib: &mut Cib, pairs: &[Pair], force: bool) -> EditResult {
     for (name, value) in pairs {
         let result = if value.is_empty() {

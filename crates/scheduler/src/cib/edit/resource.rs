@@ -1,7 +1,8 @@
-//! Edits existing resources, like `pcs resource`: deletes, renames, enables, disables, updates and moves them.
+//! Edits existing resources, like `pcs resource`: deletes, renames, enables, disables, updates and
+//! moves them.
 //!
-//! Moving and banning work as in Pacemaker: they add location constraints with the ids `cli-prefer-…` and `cli-ban-…`, which [`clear`]
-//! removes.
+//! Moving and banning work as in Pacemaker: they add location constraints with the ids
+//! `cli-prefer-…` and `cli-ban-…`, which [`clear`] removes.
 
 use super::ids::Ids;
 use super::pairs::{Pair, put, put_all};
@@ -30,8 +31,8 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
     Ok(gone)
 }
 
-/// Changes the id of a resource, also in constraints and tags. If the resource is running, the cluster will stop it under the old id and
-/// start it under the new id.
+/// Changes the id of a resource, also in constraints and tags. If the resource is running, the
+/// cluster will stop it under the old id and start it under the new id.
 pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ids::new(cib).take(new)?;
     match find::resource(cib, old)? {
@@ -52,8 +53,9 @@ pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ok(())
 }
 
-/// Removes the resource `id` from the tree `resource`, and returns what is left of the tree. A group or clone that becomes empty is removed
-/// too. The ids of everything removed are added to `gone`.
+/// Removes the resource `id` from the tree `resource`, and returns what is left of the tree. A
+/// group or clone that becomes empty is removed too. The ids of everything removed are added to
+/// `gone`.
 pub(super) fn without(
     mut resource: Resource,
     id: &str,
@@ -142,7 +144,8 @@ pub fn set_meta(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     Ok(())
 }
 
-/// Sets whether the cluster manages `id` and its members. `monitor` also enables or disables their monitors.
+/// Sets whether the cluster manages `id` and its members. `monitor` also enables or disables their
+/// monitors.
 pub fn set_managed(cib: &mut Cib, id: &str, managed: bool, monitor: bool) -> EditResult {
     find::check_exists(cib, id)?;
     let mut ids = Ids::new(cib);
@@ -196,7 +199,8 @@ pub fn set_utilization(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     Ok(())
 }
 
-/// Sets the parameters of a primitive or, as pcs does, the meta-attributes of a clone. An empty value removes the pair.
+/// Sets the parameters of a primitive or, as pcs does, the meta-attributes of a clone. An empty
+/// value removes the pair.
 pub fn update(cib: &mut Cib, id: &str, pairs: &[Pair]) -> EditResult {
     find::check_exists(cib, id)?;
     match find::resource(cib, id)? {
@@ -232,7 +236,8 @@ pub struct Relocation<'a> {
     pub promoted: bool,
     /// The nodes on which the resource currently runs or, with `promoted`, is promoted.
     pub current_nodes: &'a [String],
-    /// When the constraint expires, as in `2026-12-22 00:00:10Z`; `None` if it remains until [`clear`].
+    /// When the constraint expires, as in `2026-12-22 00:00:10Z`; `None` if it remains until
+    /// [`clear`].
     pub until: Option<&'a str>,
 }
 
@@ -318,7 +323,8 @@ pub fn runs(promoted: bool) -> &'static str {
     if promoted { "is promoted" } else { "runs" }
 }
 
-/// Moves a resource to a node, or away from its current one; returns a description of the new constraint.
+/// Moves a resource to a node, or away from its current one; returns a description of the new
+/// constraint.
 pub fn move_to(cib: &mut Cib, relocation: &Relocation<'_>) -> EditResult<String> {
     let Some(node) = relocation.node else {
         return ban(cib, relocation);
@@ -398,7 +404,8 @@ pub fn clear(cib: &mut Cib, resource: &str, node: Option<&str>) -> EditResult<Ve
     })
 }
 
-/// Undoes a move or ban: gives the resource the same `cli-prefer` and `cli-ban` constraints that it had in `before`.
+/// Undoes a move or ban: gives the resource the same `cli-prefer` and `cli-ban` constraints that it
+/// had in `before`.
 pub fn restore_relocations(cib: &mut Cib, resource: &str, before: &Cib) -> EditResult {
     clear(cib, resource, None)?;
     let ids = clear(&mut before.clone(), resource, None)?;

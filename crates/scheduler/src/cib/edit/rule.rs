@@ -1,7 +1,7 @@
 //! Parses rule expressions such as `#uname eq n1 and date gt 2027-01-01`, in the syntax of pcs.
 //!
-//! Rules make location constraints and sets of defaults conditional. This is a recursive descent parser; the ids of the XML elements are
-//! assigned afterwards.
+//! Rules make location constraints and sets of defaults conditional. This is a recursive descent
+//! parser; the ids of the XML elements are assigned afterwards.
 
 use super::date::{check_duration, check_spec, date};
 use super::ids::Ids;
@@ -131,8 +131,9 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
 
 /// Splits the arguments of an expression into tokens: words and parentheses.
 ///
-/// pcs 0.12 takes the whole expression as one argument, with quotes around values that contain spaces. pcs 0.11 takes a location rule as
-/// several arguments, each of which is one word even if it contains spaces. Both forms are accepted.
+/// pcs 0.12 takes the whole expression as one argument, with quotes around values that contain
+/// spaces. pcs 0.11 takes a location rule as several arguments, each of which is one word even if
+/// it contains spaces. Both forms are accepted.
 fn tokenize<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
     if of == RuleTarget::Location && words.len() > 1 {
         return words.iter().copied().flat_map(at_parentheses).collect();
@@ -307,7 +308,8 @@ impl<'a> Words<'a> {
         is_it
     }
 
-    /// Parses terms joined by `and` and `or`. As in pcs, neither binds more tightly: `a or b and c` means `(a or b) and c`.
+    /// Parses terms joined by `and` and `or`. As in pcs, neither binds more tightly: `a or b and c`
+    /// means `(a or b) and c`.
     fn expression(&mut self) -> EditResult<ParsedExpression> {
         let mut whole = self.term()?;
         while let Some(how) = ["and", "or"].into_iter().find(|how| self.accept(how)) {

@@ -1,5 +1,5 @@
-//! Extracts, replaces and merges the top-level sections of a configuration, such as `resources` and `constraints`. The sections have the
-//! names that `pcs cluster cib scope=` uses.
+//! Extracts, replaces and merges the top-level sections of a configuration, such as `resources` and
+//! `constraints`. The sections have the names that `pcs cluster cib scope=` uses.
 
 use super::{EditResult, refuse};
 use crate::cib::{Cib, near};
@@ -46,8 +46,8 @@ pub fn copy(section: &str, from: &Cib, to: &mut Cib) {
     }
 }
 
-/// A three-way merge: copies each section that differs between `before` and `after` into `cib`. Fails if `cib` has a different change in
-/// the same section.
+/// A three-way merge: copies each section that differs between `before` and `after` into `cib`.
+/// Fails if `cib` has a different change in the same section.
 pub fn merge(before: &Cib, after: &Cib, cib: &mut Cib) -> EditResult {
     let is_same = |section: &str, one: &Cib, other: &Cib| {
         let mut copied = other.clone();

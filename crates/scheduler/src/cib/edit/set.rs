@@ -1,5 +1,5 @@
-//! Parses the resource sets of order, colocation and ticket constraints, in the syntax of pcs: `set RESOURCE… [NAME=VALUE…] [set …]
-//! [setoptions NAME=VALUE…]`.
+//! Parses the resource sets of order, colocation and ticket constraints, in the syntax of pcs: `set
+//! RESOURCE… [NAME=VALUE…] [set …] [setoptions NAME=VALUE…]`.
 
 use super::pairs::{Pair, take_options};
 use super::rule::{role, score};

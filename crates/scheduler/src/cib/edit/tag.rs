@@ -1,5 +1,5 @@
-//! Creates, changes and deletes tags, with the syntax of `pcs tag`. A tag is a named list of resources, which commands and constraints can
-//! use in their place.
+//! Creates, changes and deletes tags, with the syntax of `pcs tag`. A tag is a named list of
+//! resources, which commands and constraints can use in their place.
 
 use super::ids::Ids;
 use super::{EditResult, constraint, find, refuse};
@@ -119,7 +119,8 @@ pub fn named(cib: &Cib, id: &str) -> EditResult<usize> {
     }
 }
 
-/// Finds the first tag that contains one of the resources `ids`. Returns the ids of the tag and of that resource.
+/// Finds the first tag that contains one of the resources `ids`. Returns the ids of the tag and of
+/// that resource.
 pub(super) fn first_tag_containing<'a>(
     cib: &'a Cib,
     ids: &'a [String],

@@ -1,5 +1,6 @@
-//! Adds and deletes ticket constraints, with the syntax of `pcs constraint ticket`. Such a constraint lets a resource run only while the
-//! cluster has been granted a ticket, which is how Pacemaker coordinates several sites.
+//! Adds and deletes ticket constraints, with the syntax of `pcs constraint ticket`. Such a
+//! constraint lets a resource run only while the cluster has been granted a ticket, which is how
+//! Pacemaker coordinates several sites.
 
 use super::constraint::{add, delete_constraints_of};
 use super::pairs::take_options;

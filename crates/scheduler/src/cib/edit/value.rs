@@ -1,5 +1,5 @@
-//! Reads and writes a single cluster option or node attribute, as `crm_attribute` does. Agents use that command to store their own values
-//! in the configuration.
+//! Reads and writes a single cluster option or node attribute, as `crm_attribute` does. Agents use
+//! that command to store their own values in the configuration.
 
 use super::ids::Ids;
 use super::node::{Values, sets_of};
@@ -21,7 +21,8 @@ pub enum Owner<'a> {
 pub struct ValueLocation<'a> {
     /// Whether the value belongs to the cluster or to a node.
     pub owner: Owner<'a>,
-    /// The id of the set that holds the value. If `None`, any set that has the value is used, and a new value goes into the first set.
+    /// The id of the set that holds the value. If `None`, any set that has the value is used, and a
+    /// new value goes into the first set.
     pub set: Option<&'a str>,
     /// The name of the value.
     pub name: &'a str,

@@ -1,7 +1,7 @@
 //! [`CibBuilder`], which builds a cluster information base in Rust instead of parsing XML.
 //!
-//! It is for applications that embed the scheduler, and for tests. It can describe the status of nodes and resources as well as the
-//! configuration.
+//! It is for applications that embed the scheduler, and for tests. It can describe the status of
+//! nodes and resources as well as the configuration.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -68,7 +68,8 @@ impl CibBuilder {
         self.attribute("have-quorum", if quorum { "1" } else { "0" })
     }
 
-    /// Sets the time at which the scheduler evaluates rules and timeouts, in seconds since the Unix epoch.
+    /// Sets the time at which the scheduler evaluates rules and timeouts, in seconds since the Unix
+    /// epoch.
     #[must_use]
     pub fn at(self, seconds: i64) -> Self {
         self.attribute("execution-date", &seconds.to_string())
@@ -159,7 +160,8 @@ impl CibBuilder {
         (id, name)
     }
 
-    /// Adds a transient attribute of a node, such as `standby`, `fail-count-ip#monitor_10000` or `master-db`.
+    /// Adds a transient attribute of a node, such as `standby`, `fail-count-ip#monitor_10000` or
+    /// `master-db`.
     #[must_use]
     pub fn transient(mut self, node: &str, name: &str, value: &str) -> Self {
         add(&mut self.state(node).transient, name, value);
@@ -290,7 +292,8 @@ impl CibBuilder {
     /// Returns the finished [`Cib`]. Elements without an id are assigned one.
     ///
     /// # Errors
-    /// Fails if an id is invalid or used twice, or if something refers to an unknown resource or node.
+    /// Fails if an id is invalid or used twice, or if something refers to an unknown resource or
+    /// node.
     pub fn build(mut self) -> Result<Cib, BuildError> {
         ids::assign(&mut self.cib)?;
         self.check_nodes()?;
@@ -348,7 +351,8 @@ impl CibBuilder {
     }
 }
 
-/// Fills in the fields that a real history entry would have: its id, operation key, call id and transition key.
+/// Fills in the fields that a real history entry would have: its id, operation key, call id and
+/// transition key.
 fn complete_entry(
     mut entry: HistoryEntry,
     resource: &str,

@@ -1,4 +1,5 @@
-//! The model of constraints, which restrict where and in which order resources run, and of tags and fencing levels.
+//! The model of constraints, which restrict where and in which order resources run, and of tags and
+//! fencing levels.
 //!
 //! These types only store the XML attributes. The scheduler interprets them.
 
@@ -35,7 +36,8 @@ impl Constraint {
 /// A constraint on the nodes where a resource can or should run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Location {
-    /// The XML attributes: `id`, `rsc` or `rsc-pattern`, `node`, `score`, `role`, `resource-discovery`.
+    /// The XML attributes: `id`, `rsc` or `rsc-pattern`, `node`, `score`, `role`,
+    /// `resource-discovery`.
     pub attrs: Attrs,
     /// Rules that select nodes, instead of `node`.
     pub rules: Vec<Rule>,
@@ -48,7 +50,8 @@ pub struct Location {
 /// A constraint that keeps resources together or apart.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Colocation {
-    /// `id`, `rsc`, `with-rsc`, `score`, `rsc-role`, `with-rsc-role`, `node-attribute`, `influence`.
+    /// `id`, `rsc`, `with-rsc`, `score`, `rsc-role`, `with-rsc-role`, `node-attribute`,
+    /// `influence`.
     pub attrs: Attrs,
     /// Resource sets, instead of `rsc` and `with-rsc`.
     pub sets: Vec<ResourceSet>,
@@ -59,7 +62,8 @@ pub struct Colocation {
 /// The order in which resources start and stop.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Order {
-    /// `id`, `first`, `then`, `first-action`, `then-action`, `kind` or `score`, `symmetrical`, `require-all`.
+    /// `id`, `first`, `then`, `first-action`, `then-action`, `kind` or `score`, `symmetrical`,
+    /// `require-all`.
     pub attrs: Attrs,
     /// Resource sets, instead of `first` and `then`.
     pub sets: Vec<ResourceSet>,
@@ -94,9 +98,11 @@ pub struct Tag {
     pub members: Vec<Text>,
 }
 
-/// A `fencing-level`: devices that together fence a node. A node's levels are tried in the order of their `index`.
+/// A `fencing-level`: devices that together fence a node. A node's levels are tried in the order of
+/// their `index`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FencingLevel {
-    /// `id`, `target` (or `target-pattern`, `target-attribute` and `target-value`), `index`, `devices`.
+    /// `id`, `target` (or `target-pattern`, `target-attribute` and `target-value`), `index`,
+    /// `devices`.
     pub attrs: Attrs,
 }

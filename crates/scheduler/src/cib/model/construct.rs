@@ -1,6 +1,8 @@
-//! Constructors and chained setters for the parts of a cluster information base, for use with [`CibBuilder`](super::CibBuilder).
+//! Constructors and chained setters for the parts of a cluster information base, for use with
+//! [`CibBuilder`](super::CibBuilder).
 //!
-//! Sets, pairs, operations, rules and constraints don't need an id: [`CibBuilder::build`](super::CibBuilder::build) assigns one.
+//! Sets, pairs, operations, rules and constraints don't need an id:
+//! [`CibBuilder::build`](super::CibBuilder::build) assigns one.
 
 use alloc::boxed::Box;
 use alloc::format;
@@ -122,7 +124,8 @@ impl Node {
 }
 
 impl Primitive {
-    /// Creates a resource with an agent written as `CLASS:TYPE` or `CLASS:PROVIDER:TYPE`, such as `ocf:heartbeat:IPaddr2`.
+    /// Creates a resource with an agent written as `CLASS:TYPE` or `CLASS:PROVIDER:TYPE`, such as
+    /// `ocf:heartbeat:IPaddr2`.
     pub fn new(id: &str, agent: &str) -> Self {
         let parts: Vec<&str> = agent.splitn(3, ':').collect();
         let attrs = match parts[..] {
@@ -209,7 +212,8 @@ impl Clone {
 }
 
 impl Bundle {
-    /// Creates a service in containers, from a technology (`docker`, `podman` or `rkt`) and an image.
+    /// Creates a service in containers, from a technology (`docker`, `podman` or `rkt`) and an
+    /// image.
     pub fn new(id: &str, technology: &str, image: &str) -> Self {
         Self {
             attrs: attrs(&[("id", id)]),
@@ -314,7 +318,8 @@ impl Location {
 }
 
 impl Colocation {
-    /// Creates a constraint that places `resource` on the same node as `with` if `score` is positive, or on another node if it is negative.
+    /// Creates a constraint that places `resource` on the same node as `with` if `score` is
+    /// positive, or on another node if it is negative.
     pub fn new(resource: &str, with: &str, score: Score) -> Self {
         let score = score::text(score);
         let parts = [("rsc", resource), ("with-rsc", with), ("score", &score)];
@@ -373,7 +378,8 @@ impl ResourceSet {
 }
 
 impl HistoryEntry {
-    /// Creates the entry of a completed operation with its OCF exit code; `interval_ms` is 0 unless it recurs.
+    /// Creates the entry of a completed operation with its OCF exit code; `interval_ms` is 0 unless
+    /// it recurs.
     pub fn completed(operation: &str, interval_ms: u32, rc: i32) -> Self {
         Self {
             operation: Text::from(operation),

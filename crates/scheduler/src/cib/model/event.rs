@@ -52,7 +52,8 @@ const DOWN: [(&str, &str); 4] = [
     ("expected", "down"),
 ];
 
-/// The attributes of the `node_state` of a node that has vanished from the membership, but is still expected to be a member.
+/// The attributes of the `node_state` of a node that has vanished from the membership, but is still
+/// expected to be a member.
 const LOST: [(&str, &str); 4] = [
     ("in_ccm", "false"),
     ("crmd", "online"),
@@ -91,7 +92,8 @@ impl Cib {
         Ok(())
     }
 
-    /// Makes a node disappear: its resources may still be running, and if fencing is enabled, it must be fenced.
+    /// Makes a node disappear: its resources may still be running, and if fencing is enabled, it
+    /// must be fenced.
     ///
     /// # Errors
     /// Fails if there is no such node.
@@ -109,12 +111,12 @@ impl Cib {
         Ok(())
     }
 
-    /// Makes a recurring monitor of a primitive fail at `now` (seconds since the epoch), on the given node or the one where it
-    /// runs, and increases the fail count.
+    /// Makes a recurring monitor of a primitive fail at `now` (seconds since the epoch), on the
+    /// given node or the one where it runs, and increases the fail count.
     ///
     /// # Errors
-    /// Fails if there is no such primitive or node, if the primitive does not run there, or if it runs on several nodes and none
-    /// is given.
+    /// Fails if there is no such primitive or node, if the primitive does not run there, or if it
+    /// runs on several nodes and none is given.
     pub fn fail(&mut self, resource: &str, node: Option<&str>, now: i64) -> Result<(), EventError> {
         let interval_ms = self.monitor_interval_ms(resource)?;
         let name = match node {
@@ -177,8 +179,8 @@ impl Cib {
         Ok(())
     }
 
-    /// Forgets the failures of a primitive on all nodes, as a cleanup would. Its history is only kept on nodes where it is still running.
-    /// Returns false if there were no failures.
+    /// Forgets the failures of a primitive on all nodes, as a cleanup would. Its history is only
+    /// kept on nodes where it is still running. Returns false if there were no failures.
     pub fn clean_up(&mut self, resource: &str) -> bool {
         let mut failed = false;
         for state in &mut self.status.nodes {
@@ -201,7 +203,8 @@ impl Cib {
         failed
     }
 
-    /// Returns the shortest monitor interval of a primitive, in milliseconds; 10 s if it has no monitor.
+    /// Returns the shortest monitor interval of a primitive, in milliseconds; 10 s if it has no
+    /// monitor.
     fn monitor_interval_ms(&self, resource: &str) -> Result<u32, EventError> {
         let mut found: Option<&Primitive> = None;
         for r in &self.resources {
@@ -320,7 +323,8 @@ fn is_named(p: &Primitive, resource: &str) -> bool {
     p.attrs.id() == resource || p.attrs.id() == base_name(resource)
 }
 
-/// Returns true if the resource is running after its newest operation; a failed monitor does not mean that it has stopped.
+/// Returns true if the resource is running after its newest operation; a failed monitor does not
+/// mean that it has stopped.
 fn is_running(r: &HistoryResource) -> bool {
     let newest = r.ops.iter().max_by_key(|op| op.call_id);
     newest.is_some_and(|op| match &*op.operation {

@@ -1,7 +1,7 @@
 //! Parses the `lrm_rsc_op` elements, which record the results of operations.
 //!
-//! They make up most of a large file, so this reader is optimised: consecutive entries usually have the same attributes and similar values,
-//! and it reuses the work done for the previous entry.
+//! They make up most of a large file, so this reader is optimised: consecutive entries usually have
+//! the same attributes and similar values, and it reuses the work done for the previous entry.
 
 use alloc::vec::Vec;
 
@@ -84,7 +84,8 @@ impl Field {
     }
 }
 
-/// An attribute of the previous entry: most entries have the same attributes in the same order, and many values repeat.
+/// An attribute of the previous entry: most entries have the same attributes in the same order, and
+/// many values repeat.
 struct PreviousAttribute<'a> {
     /// The attribute's name.
     name: &'a str,
@@ -127,7 +128,8 @@ impl<'a> EntryReader<'a> {
                 }
             }
         }
-        // Entries written by old controllers have the status, exit code and key only inside `transition-magic`.
+        // Entries written by old controllers have the status, exit code and key only inside
+        // `transition-magic`.
         if let Some(magic) = magic {
             if !(has_status && has_rc && entry.transition_key.is_some()) {
                 fill_from_magic(&mut entry, magic, has_status, has_rc);
@@ -147,7 +149,8 @@ impl<'a> EntryReader<'a> {
         Ok(entry)
     }
 
-    /// Returns the field for the attribute `name` at position `index`, avoiding the lookup if the previous entry had the same name there.
+    /// Returns the field for the attribute `name` at position `index`, avoiding the lookup if the
+    /// previous entry had the same name there.
     fn field(&mut self, index: usize, name: &'a str, empty: &Text) -> Field {
         match self.seen.get(index) {
             // The reader usually returns the same name again, so comparing pointers is enough.

@@ -1,6 +1,7 @@
 //! Checks the ids in a configuration, and generates an id for each element that has no id.
 //!
-//! `CibBuilder::build` calls [`assign`], because the XML schema requires a unique id on nearly every element.
+//! `CibBuilder::build` calls [`assign`], because the XML schema requires a unique id on nearly
+//! every element.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -16,7 +17,8 @@ use crate::cib::xml::Attrs;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BuildError {
-    /// The id is not valid in XML: it must start with a letter or `_`, and consist of letters, digits, `-`, `_` and `.`.
+    /// The id is not valid in XML: it must start with a letter or `_`, and consist of letters,
+    /// digits, `-`, `_` and `.`.
     #[error("`{0}` is not a valid XML id")]
     InvalidId(String),
     /// Two elements have the same id.
@@ -33,7 +35,8 @@ pub enum BuildError {
     InvalidAgent(String),
 }
 
-/// Assigns an id to every element of the configuration and the transient attributes that lacks one, and checks existing ids.
+/// Assigns an id to every element of the configuration and the transient attributes that lacks one,
+/// and checks existing ids.
 pub(super) fn assign(cib: &mut Cib) -> Result<(), BuildError> {
     let mut ids = Ids::default();
     ids.collect(cib)?;
@@ -135,7 +138,8 @@ impl Ids {
         }
     }
 
-    /// Reserves and returns the id `preferred`, with invalid characters replaced and a number appended if it is taken.
+    /// Reserves and returns the id `preferred`, with invalid characters replaced and a number
+    /// appended if it is taken.
     fn unique_id(&mut self, preferred: &str) -> String {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
         let preferred = preferred.replace(|c| !allowed(c), "_");

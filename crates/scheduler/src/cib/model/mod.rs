@@ -1,8 +1,9 @@
-//! The data model of the cluster information base: the configuration and the status, close to their XML form.
+//! The data model of the cluster information base: the configuration and the status, close to their
+//! XML form.
 //!
-//! Every element keeps its XML attributes as they were read ([`Attrs`], including the position), next to its typed children. Unknown
-//! content is preserved. An element that refers to another by `id-ref` holds a copy of that element's content, so that readers needn't
-//! resolve references.
+//! Every element keeps its XML attributes as they were read ([`Attrs`], including the position),
+//! next to its typed children. Unknown content is preserved. An element that refers to another by
+//! `id-ref` holds a copy of that element's content, so that readers needn't resolve references.
 
 mod builder;
 mod constraint;
@@ -38,7 +39,8 @@ pub use rule::{DateExpression, Expression, Rule};
 pub use status::{HistoryEntry, HistoryResource, NodeState, RareFields, Status, TicketState};
 pub use writer::escaped;
 
-/// A cluster information base (CIB): the configuration of a cluster's resources, and their current status.
+/// A cluster information base (CIB): the configuration of a cluster's resources, and their current
+/// status.
 ///
 /// Create one with [`Cib::parse`] or [`Cib::builder`].
 ///
@@ -89,8 +91,8 @@ pub struct Cib {
 pub struct Unknown {
     /// The name of its parent element.
     pub within: Text,
-    /// The `id` of its parent element (for `operations` without one, that of the primitive; for `lifetime`, that of the
-    /// constraint), or empty if there is none.
+    /// The `id` of its parent element (for `operations` without one, that of the primitive; for
+    /// `lifetime`, that of the constraint), or empty if there is none.
     pub id: Text,
     /// The `id` of the `node_state` that contains it, or empty if there is none.
     pub node: Text,
@@ -158,14 +160,14 @@ impl Cib {
     /// Parses a complete `cib` element; `file` is only used in messages.
     ///
     /// # Errors
-    /// Fails if the text is not XML, or not a cluster information base with a supported schema; the diagnostic includes the
-    /// position.
+    /// Fails if the text is not XML, or not a cluster information base with a supported schema; the
+    /// diagnostic includes the position.
     pub fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
         reader::parse(file, text)
     }
 
-    /// Returns the ids and names of nodes, resources, constraints, templates and tags that contain a control character. They are
-    /// valid in XML, but would break the lines of logs and tables.
+    /// Returns the ids and names of nodes, resources, constraints, templates and tags that contain
+    /// a control character. They are valid in XML, but would break the lines of logs and tables.
     pub fn unprintable(&self) -> Vec<&str> {
         ids::unprintable(self)
     }
@@ -177,9 +179,9 @@ impl Cib {
 
     /// Writes the document as XML, indented by two spaces; parsing it yields the same model.
     ///
-    /// Comments are lost, and elements of different kinds are written in the order of this model. Elements with an `id-ref` are
-    /// written as references. `crm_verify` accepts the result if it accepted the original, or if it was built with
-    /// [`Cib::builder`].
+    /// Comments are lost, and elements of different kinds are written in the order of this model.
+    /// Elements with an `id-ref` are written as references. `crm_verify` accepts the result if it
+    /// accepted the original, or if it was built with [`Cib::builder`].
     pub fn to_xml(&self) -> String {
         writer::write(self)
     }

@@ -1,5 +1,5 @@
-//! Rejects the elements and options that Pacemaker's schema 4.0 has removed. This only applies to a configuration that declares that
-//! schema; see the module `upgrade` for older ones.
+//! Rejects the elements and options that Pacemaker's schema 4.0 has removed. This only applies to a
+//! configuration that declares that schema; see the module `upgrade` for older ones.
 
 use alloc::format;
 use alloc::string::{String, ToString};

@@ -1,7 +1,8 @@
 //! Parses the XML of a cluster information base into the model; this implements [`Cib::parse`].
 //!
-//! The `configuration` section is first read as a tree of elements, so that old schemas can be upgraded and `id-ref`s resolved. The much
-//! larger `status` section is read directly from the XML stream by `status_reader`.
+//! The `configuration` section is first read as a tree of elements, so that old schemas can be
+//! upgraded and `id-ref`s resolved. The much larger `status` section is read directly from the XML
+//! stream by `status_reader`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -19,7 +20,8 @@ use crate::cib::xml::{Attrs, Diagnostic, Element, Markup, Place, Reader, Text};
 /// Maximum length of `id-ref` chains and depth of nested rules.
 const NESTING_MAX: usize = 20;
 
-/// Maximum number of elements that all `id-ref`s together may copy. Without a limit, a small file could expand exponentially.
+/// Maximum number of elements that all `id-ref`s together may copy. Without a limit, a small file
+/// could expand exponentially.
 const COPIES_MAX: usize = 1_000_000;
 
 pub(crate) fn parse(file: &str, text: &str) -> Result<Parsed, Diagnostic> {
@@ -74,11 +76,13 @@ pub(super) struct ModelReader<'a> {
     file: &'a str,
     /// The root of the tree, in which `id-ref`s are looked up.
     configuration: &'a Element,
-    /// An index of all elements by name and id, to resolve `id-ref`s. It is built at the first reference.
+    /// An index of all elements by name and id, to resolve `id-ref`s. It is built at the first
+    /// reference.
     ids: Option<BTreeMap<(&'a str, &'a str), &'a Element>>,
     /// The unknown elements found so far.
     unknown: Vec<Unknown>,
-    /// The positions of the elements in `unknown`. This avoids duplicates, because the target of an `id-ref` is read more than once.
+    /// The positions of the elements in `unknown`. This avoids duplicates, because the target of an
+    /// `id-ref` is read more than once.
     seen: BTreeSet<Place>,
     /// The number of elements that `id-ref`s have copied so far.
     copies: Cell<usize>,
@@ -589,7 +593,8 @@ impl<'a> ModelReader<'a> {
     }
 }
 
-/// Returns the attributes of an element, plus those of the element it refers to, except for the `id`.
+/// Returns the attributes of an element, plus those of the element it refers to, except for the
+/// `id`.
 fn with_referenced_attrs(own: &Attrs, content: &Attrs) -> Attrs {
     let mut attrs = own.clone();
     if attrs.get("id-ref").is_some() {

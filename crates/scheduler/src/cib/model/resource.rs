@@ -1,5 +1,5 @@
-//! The model of configured resources. A primitive is one service or address that an agent controls; groups, clones and bundles combine
-//! primitives.
+//! The model of configured resources. A primitive is one service or address that an agent controls;
+//! groups, clones and bundles combine primitives.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -85,7 +85,8 @@ impl Resource {
 /// A `primitive`: a resource that is controlled by one agent. A `template` has the same form.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Primitive {
-    /// The XML attributes: `id`, and either the agent (`class`, `provider`, `type`) or a `template`.
+    /// The XML attributes: `id`, and either the agent (`class`, `provider`, `type`) or a
+    /// `template`.
     pub attrs: Attrs,
     /// Parameters of the agent.
     pub params: Vec<NvSet>,
@@ -102,7 +103,8 @@ pub struct Primitive {
 /// An `op`: the settings for one action of a primitive's agent, such as a recurring monitor.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Operation {
-    /// `id`, `name`, `interval`, `timeout`, `role`, `on-fail`, `enabled`, `start-delay`, `interval-origin` …
+    /// `id`, `name`, `interval`, `timeout`, `role`, `on-fail`, `enabled`, `start-delay`,
+    /// `interval-origin` …
     pub attrs: Attrs,
     /// Meta attributes.
     pub meta: Vec<NvSet>,

@@ -1,5 +1,5 @@
-//! The model of rules, which make a constraint or a set of options depend on node attributes, the date, or the resource. The scheduler
-//! evaluates them.
+//! The model of rules, which make a constraint or a set of options depend on node attributes, the
+//! date, or the resource. The scheduler evaluates them.
 
 use alloc::vec::Vec;
 
@@ -8,7 +8,8 @@ use crate::cib::xml::Attrs;
 /// A rule: expressions joined by `boolean-op`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Rule {
-    /// `id`, `boolean-op` (`and` if absent), `score`, `score-attribute`, `role`, or `id-ref` with a copy.
+    /// `id`, `boolean-op` (`and` if absent), `score`, `score-attribute`, `role`, or `id-ref` with a
+    /// copy.
     pub attrs: Attrs,
     /// The joined expressions, in document order.
     pub expressions: Vec<Expression>,
@@ -34,7 +35,8 @@ impl Rule {
 pub enum Expression {
     /// A nested rule.
     Rule(Rule),
-    /// `expression`: compares a node attribute (`attribute`, `operation`, `type`, `value`, `value-source`).
+    /// `expression`: compares a node attribute (`attribute`, `operation`, `type`, `value`,
+    /// `value-source`).
     Attribute(Attrs),
     /// `date_expression`: compares the time.
     Date(DateExpression),

@@ -1,6 +1,8 @@
-//! The model of the `status` section: which nodes are online, which tickets are granted, and the results of past operations.
+//! The model of the `status` section: which nodes are online, which tickets are granted, and the
+//! results of past operations.
 //!
-//! The status doesn't say directly where a resource runs. The scheduler derives that from each node's history of operations.
+//! The status doesn't say directly where a resource runs. The scheduler derives that from each
+//! node's history of operations.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -37,8 +39,8 @@ pub struct NodeState {
     pub attrs: Attrs,
     /// Attributes that last until the node leaves.
     pub transient: Vec<NvSet>,
-    /// The operation history of each resource on the node. The entries are reference-counted, because most of them stay unchanged from one
-    /// version of the status to the next.
+    /// The operation history of each resource on the node. The entries are reference-counted,
+    /// because most of them stay unchanged from one version of the status to the next.
     pub history: Vec<Arc<HistoryResource>>,
 }
 
@@ -74,7 +76,8 @@ pub struct HistoryEntry {
     pub call_id: i32,
     /// `rc-code`: the agent's exit code, as defined by OCF.
     pub rc: i32,
-    /// `op-status`: whether the agent could be run, such as −1 for pending, 0 for done, and 4 for an error.
+    /// `op-status`: whether the agent could be run, such as −1 for pending, 0 for done, and 4 for
+    /// an error.
     pub status: i32,
     /// `transition-key`: ACTION:TRANSITION:EXPECTED:UUID.
     pub transition_key: Option<Text>,
@@ -86,7 +89,8 @@ pub struct HistoryEntry {
     pub queue_time: Option<u32>,
     /// `on_node`: the node that ran the operation.
     pub on_node: Option<Text>,
-    /// `op-digest`: a hash of the operation's parameters, by which a change of the configuration is detected.
+    /// `op-digest`: a hash of the operation's parameters, by which a change of the configuration is
+    /// detected.
     pub digest: Option<Text>,
     /// `crm_feature_set`: the version of the controller that wrote the entry.
     pub feature_set: Option<Text>,
@@ -107,7 +111,8 @@ pub struct RareFields {
     pub migrate_source: Option<Text>,
     /// `migrate_target`: the node that a live migration goes to.
     pub migrate_target: Option<Text>,
-    /// `op-restart-digest`: a hash of the parameters whose change requires a restart instead of a reload.
+    /// `op-restart-digest`: a hash of the parameters whose change requires a restart instead of a
+    /// reload.
     pub restart_digest: Option<Text>,
     /// `op-force-restart`: parameter names separated by spaces.
     pub force_restart: Option<Text>,
@@ -147,12 +152,14 @@ impl HistoryEntry {
         self.rare.get_or_insert_default()
     }
 
-    /// Returns the node that a live migration leaves. Returns `None` unless this entry records a step of a live migration.
+    /// Returns the node that a live migration leaves. Returns `None` unless this entry records a
+    /// step of a live migration.
     pub fn migrate_source(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_source.as_deref()
     }
 
-    /// Returns the node that a live migration goes to. Returns `None` unless this entry records a step of a live migration.
+    /// Returns the node that a live migration goes to. Returns `None` unless this entry records a
+    /// step of a live migration.
     pub fn migrate_target(&self) -> Option<&str> {
         self.rare.as_ref()?.migrate_target.as_deref()
     }
@@ -177,7 +184,8 @@ impl HistoryEntry {
         }
     }
 
-    /// Extracts the transition number, expected exit code and controller UUID from `transition-key`.
+    /// Extracts the transition number, expected exit code and controller UUID from
+    /// `transition-key`.
     #[doc(hidden)]
     pub fn transition(&self) -> Option<(i32, i32, &str)> {
         let (_action, rest) = number_and_rest(self.transition_key.as_deref()?)?;

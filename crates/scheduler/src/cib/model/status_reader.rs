@@ -1,5 +1,5 @@
-//! Parses the `status` section directly from the XML stream into the model. It makes up most of a large file, so no element tree is built
-//! for it.
+//! Parses the `status` section directly from the XML stream into the model. It makes up most of a
+//! large file, so no element tree is built for it.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -90,8 +90,8 @@ fn node_state<'a>(
     Ok(node)
 }
 
-/// Reads a set of transient attributes. Such a set has neither rules nor references, but its pairs may be wrapped in an `attributes`
-/// element.
+/// Reads a set of transient attributes. Such a set has neither rules nor references, but its pairs
+/// may be wrapped in an `attributes` element.
 fn nvset(e: Element, unknown_elements: &mut UnknownElements) -> NvSet {
     let mut set = NvSet {
         attrs: e.attrs,

@@ -1,6 +1,8 @@
-//! Converts configurations of Pacemaker 1.0 to 2.x to the current format while they are parsed, like `cibadmin --upgrade`.
+//! Converts configurations of Pacemaker 1.0 to 2.x to the current format while they are parsed,
+//! like `cibadmin --upgrade`.
 //!
-//! Schema 2.0 changed the format of access control. Schema 3.0 renamed, moved or removed options that had already been deprecated.
+//! Schema 2.0 changed the format of access control. Schema 3.0 renamed, moved or removed options
+//! that had already been deprecated.
 
 use alloc::format;
 use alloc::string::String;
@@ -109,7 +111,8 @@ enum Replacement {
     RscDefault(&'static str),
     /// The option becomes the operation default with this name.
     OpDefault(&'static str),
-    /// −INFINITY becomes a migration threshold of 1 in the resource defaults; other values have no effect.
+    /// −INFINITY becomes a migration threshold of 1 in the resource defaults; other values have no
+    /// effect.
     Threshold,
     /// The option no longer has any effect, and is removed.
     Removed,
@@ -322,7 +325,8 @@ impl Upgrade<'_> {
                         self.warn_of_removal(&pair);
                         continue;
                     }
-                    // The wrapper no longer exists: it is safer not to run the service than to run it without one.
+                    // The wrapper no longer exists: it is safer not to run the service than to run
+                    // it without one.
                     pair.attrs.set("name", "target-role");
                     pair.attrs.set("value", "Stopped");
                 }
@@ -346,8 +350,8 @@ fn replacement_of(pair: &Element) -> Option<Replacement> {
         .map(|(_, now)| *now)
 }
 
-/// Adds the former cluster options `moved` to the first set of defaults in `section` that has no rule. A name that already has a default is
-/// skipped.
+/// Adds the former cluster options `moved` to the first set of defaults in `section` that has no
+/// rule. A name that already has a default is skipped.
 fn add_to_defaults(configuration: &mut Element, section: &str, mut moved: Vec<Element>) {
     for existing in configuration.named(section).flat_map(|e| &e.children) {
         let names: Vec<&str> = pairs(existing)
@@ -399,7 +403,8 @@ fn rename_parameter(pair: &mut Element) -> bool {
     true
 }
 
-/// Moves meta attributes out of an operation's parameters. Returns the value of `requires`, which now belongs to the resource.
+/// Moves meta attributes out of an operation's parameters. Returns the value of `requires`, which
+/// now belongs to the resource.
 fn upgrade_operation(op: &mut Element) -> Option<Text> {
     let counts = matches!(op.attrs.get("name"), Some("start" | "promote"));
     let mut requires = op.attrs.text("requires").cloned();

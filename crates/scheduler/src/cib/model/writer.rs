@@ -1,5 +1,5 @@
-//! Converts the model back to XML; this implements [`Cib::to_xml`]. Everything that was read is written again, except for comments and the
-//! relative order of elements of different kinds.
+//! Converts the model back to XML; this implements [`Cib::to_xml`]. Everything that was read is
+//! written again, except for comments and the relative order of elements of different kinds.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -32,8 +32,9 @@ pub(super) fn write(cib: &Cib) -> String {
     w.out
 }
 
-/// The unknown elements, keyed by the id of their `node_state` and the name and id of their parent. Each list is emptied when it is
-/// written, because several parents without an id may have the same key.
+/// The unknown elements, keyed by the id of their `node_state` and the name and id of their parent.
+/// Each list is emptied when it is written, because several parents without an id may have the same
+/// key.
 type UnknownElements<'a> = BTreeMap<(&'a str, &'a str, &'a str), Cell<Vec<&'a Element>>>;
 
 /// The state of writing a document.
@@ -72,8 +73,9 @@ impl<'a> Writer<'a> {
         self.element(name, attrs.id(), attrs, |_| ());
     }
 
-    /// Writes an element as an `id-ref` to `id`, with only the attributes in `keep`. The others are omitted, because the model can't tell
-    /// the element's own attributes from those copied from the target.
+    /// Writes an element as an `id-ref` to `id`, with only the attributes in `keep`. The others are
+    /// omitted, because the model can't tell the element's own attributes from those copied from
+    /// the target.
     fn reference(&mut self, name: &str, id: &str, keep: &[(&str, Option<&str>)]) {
         self.start(name);
         self.attribute("id-ref", id);

@@ -1,4 +1,5 @@
-//! The errors and warnings that parsing a cluster information base produces, each with its position in the file.
+//! The errors and warnings that parsing a cluster information base produces, each with its position
+//! in the file.
 
 use alloc::string::String;
 use core::fmt;

@@ -1,5 +1,5 @@
-//! Generic XML elements and attributes. The model keeps each element's [`Attrs`] as they were read, and preserves unknown content as
-//! [`Element`]s.
+//! Generic XML elements and attributes. The model keeps each element's [`Attrs`] as they were read,
+//! and preserves unknown content as [`Element`]s.
 
 use alloc::vec::Vec;
 
@@ -9,8 +9,8 @@ use thin_vec::ThinVec;
 /// An immutable, reference-counted string, which is cheap to clone.
 pub type Text = arcstr::ArcStr;
 
-/// Converts a word that is repeated in many history entries, such as `monitor`, to a [`Text`]. The most common words share static memory,
-/// which saves the scheduler a cache miss for each entry.
+/// Converts a word that is repeated in many history entries, such as `monitor`, to a [`Text`]. The
+/// most common words share static memory, which saves the scheduler a cache miss for each entry.
 #[must_use]
 pub fn shared_text(word: &str) -> Text {
     static USUAL: [Text; 8] = [
@@ -27,8 +27,8 @@ pub fn shared_text(word: &str) -> Text {
     usual.map_or_else(|| word.into(), Text::clone)
 }
 
-/// A position in a file. Lines and columns count from 1, and a column is a character. The default, 0:0, marks anything that was
-/// not read from a file.
+/// A position in a file. Lines and columns count from 1, and a column is a character. The default,
+/// 0:0, marks anything that was not read from a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     /// The line, starting from 1.

@@ -1,5 +1,5 @@
-//! String interning for the XML reader. A large status repeats the same names and values thousands of times, so equal strings share one
-//! allocation.
+//! String interning for the XML reader. A large status repeats the same names and values thousands
+//! of times, so equal strings share one allocation.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -13,8 +13,9 @@ const SLOTS_MIN: usize = 1024;
 
 /// The texts seen so far, in an open-addressing hash table that is at most half full.
 ///
-/// Histories of different nodes name the same resources in the same order. Each text is therefore first compared with the one
-/// that followed the previous text last time, which usually avoids hashing.
+/// Histories of different nodes name the same resources in the same order. Each text is therefore
+/// first compared with the one that followed the previous text last time, which usually avoids
+/// hashing.
 pub(crate) struct Interner {
     /// The interned texts, in the order in which they were first seen.
     texts: Vec<InternedText>,

@@ -1,5 +1,5 @@
-//! A small XML parser for cluster information bases. It only handles elements and attributes, and records the position of each element for
-//! diagnostics. The module `model` builds on it.
+//! A small XML parser for cluster information bases. It only handles elements and attributes, and
+//! records the position of each element for diagnostics. The module `model` builds on it.
 
 mod diagnostic;
 mod element;

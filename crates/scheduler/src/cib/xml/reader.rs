@@ -1,7 +1,8 @@
-//! A pull parser for XML: each call of [`Reader::next`] returns the start or end of the next element.
+//! A pull parser for XML: each call of [`Reader::next`] returns the start or end of the next
+//! element.
 //!
-//! It supports only what a cluster information base needs, and rejects DTDs. Files may be large and untrusted, so it limits the nesting
-//! depth and has fast paths for repetitive input.
+//! It supports only what a cluster information base needs, and rejects DTDs. Files may be large and
+//! untrusted, so it limits the nesting depth and has fast paths for repetitive input.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -31,7 +32,8 @@ const NAME: [bool; 256] = {
     table
 };
 
-/// Bytes in values that need special handling: references, invalid characters, and white space other than spaces.
+/// Bytes in values that need special handling: references, invalid characters, and white space
+/// other than spaces.
 const SPECIAL: [bool; 256] = {
     let mut table = [false; 256];
     let mut b = 0;
@@ -81,10 +83,11 @@ pub(crate) struct Reader<'a> {
     counted_place: Place,
     /// The names of the open elements, outermost first.
     open: Vec<&'a str>,
-    /// The attribute names of recent elements, indexed by the length of the element's name. The next element with that name usually has the
-    /// same attributes.
+    /// The attribute names of recent elements, indexed by the length of the element's name. The
+    /// next element with that name usually has the same attributes.
     shapes: [AttributeNames<'a>; SHAPES],
-    /// True if the current element is self-closing (`<a/>`), so that the next call returns its `End`.
+    /// True if the current element is self-closing (`<a/>`), so that the next call returns its
+    /// `End`.
     empty: bool,
     /// True once the root element has started.
     seen_root: bool,
@@ -205,8 +208,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The fast path for attributes: reads them as long as they have the same names, order and spacing as in the previous element with this
-    /// name.
+    /// The fast path for attributes: reads them as long as they have the same names, order and
+    /// spacing as in the previous element with this name.
     fn read_repeated_attributes(&mut self) -> Result<(), Diagnostic> {
         let shape = &mut self.shapes[self.name.len() % SHAPES];
         if shape.element != self.name {
@@ -429,7 +432,8 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Counts matching bytes. Sums are kept in single bytes as long as they fit, so that the processor can add sixteen at once.
+/// Counts matching bytes. Sums are kept in single bytes as long as they fit, so that the processor
+/// can add sixteen at once.
 fn count(bytes: &[u8], is: impl Fn(u8) -> bool) -> usize {
     let blocks = bytes.chunks(255);
     blocks
@@ -437,7 +441,8 @@ fn count(bytes: &[u8], is: impl Fn(u8) -> bool) -> usize {
         .sum()
 }
 
-/// Returns the length of a value up to its quote, and whether it contains no special bytes. Processes eight bytes at a time.
+/// Returns the length of a value up to its quote, and whether it contains no special bytes.
+/// Processes eight bytes at a time.
 fn value_len(bytes: &[u8], quote: u8) -> (Option<usize>, bool) {
     let mut at = 0;
     for word in bytes.as_chunks::<8>().0 {

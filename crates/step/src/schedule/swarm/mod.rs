@@ -1,8 +1,9 @@
-//! Generates the schedule `swarm`. A seed first picks the environment, then a few kinds of fault and the nodes that they may hit, and then
-//! the faults themselves.
+//! Generates the schedule `swarm`. A seed first picks the environment, then a few kinds of fault
+//! and the nodes that they may hit, and then the faults themselves.
 //!
-//! Each seed leaves most kinds of fault out altogether, as in Groce and others, "Swarm Testing". If the faults spare a majority, that
-//! majority has to keep serving while they last, as in the liveness mode of `TigerBeetle`'s simulator. [`Healthy`] checks that.
+//! Each seed leaves most kinds of fault out altogether, as in Groce and others, "Swarm Testing". If
+//! the faults spare a majority, that majority has to keep serving while they last, as in the
+//! liveness mode of `TigerBeetle`'s simulator. [`Healthy`] checks that.
 
 mod world;
 
@@ -25,22 +26,26 @@ use world::{SMALLER, WHOLE, World};
 const GROUP: &str = "probes";
 /// The id of the floating address, which is a leased resource.
 const ADDRESS: &str = "address";
-/// The id of a resource without a lease. Such a resource makes the ring use `patient` failure detection.
+/// The id of a resource without a lease. Such a resource makes the ring use `patient` failure
+/// detection.
 const DATABASE: &str = "database";
 
 /// How long faults are injected, in [rounds](World::round).
 const ROUNDS: u32 = 6;
 
-/// The rotations of the token from an agreement on members until their services are synchronised, rounded up.
+/// The rotations of the token from an agreement on members until their services are synchronised,
+/// rounded up.
 const CHANGE_ROTATIONS: u32 = 12;
 
 /// The longest scheduling delay that never makes a lease expire under `fast` failure detection.
 const LEASE_SAFE_DELAY: Duration = Duration::from_millis(20);
 
-/// The longest token rotation at which knet always finds a relay for a broken path before `fast` failure detection excludes a node.
+/// The longest token rotation at which knet always finds a relay for a broken path before `fast`
+/// failure detection excludes a node.
 const RELAY_ROTATION_MAX: Duration = Duration::from_millis(60);
 
-/// The faults that exclude no node from any ring, if they are short. Source: docs/operating/node.md, "Failure detection".
+/// The faults that exclude no node from any ring, if they are short. Source:
+/// docs/operating/node.md, "Failure detection".
 const HARMLESS: &[FaultKind] = &[
     FaultKind::SlowDisk,
     FaultKind::Pause,
@@ -178,7 +183,8 @@ fn describe(world: &World, faults: &[Fault]) -> String {
     [world.to_string()].into_iter().chain(faults).collect()
 }
 
-/// Returns the longest time for which changes of membership may hold up a message under these faults.
+/// Returns the longest time for which changes of membership may hold up a message under these
+/// faults.
 fn delivery_limit(world: &World, faults: &[Fault]) -> Duration {
     // A delayed victim may stay a member, and then delays each rotation twice.
     let mut delays = BTreeMap::new();
@@ -187,7 +193,8 @@ fn delivery_limit(world: &World, faults: &[Fault]) -> Duration {
         *longest = (fault.delay * 2).max(*longest);
     }
     let delay: Duration = delays.values().sum();
-    // The limit is three rounds, and the third is extended if a change of membership with the delayed victims takes longer.
+    // The limit is three rounds, and the third is extended if a change of membership with the
+    // delayed victims takes longer.
     let third = world.round().max(delay * CHANGE_ROTATIONS);
     world.round() * 2 + third + world.rotation() * CHANGE_ROTATIONS + world.settings.sync_time * 2
 }
@@ -256,7 +263,8 @@ impl ScriptBuilder<'_> {
         faults.retain(|it| it.kind != FaultKind::Resize);
         self.changes
             .extend(faults.iter().flat_map(|it| [it.time.start, it.time.end]));
-        // Filtered pings only matter once the token is late, so the victim is also paused just before the filter is removed.
+        // Filtered pings only matter once the token is late, so the victim is also paused just
+        // before the filter is removed.
         for filter in self
             .faults
             .iter()
@@ -310,7 +318,8 @@ impl ScriptBuilder<'_> {
         }
     }
 
-    /// Picks one to three of the given kinds of fault that are possible in this environment, or occasionally none.
+    /// Picks one to three of the given kinds of fault that are possible in this environment, or
+    /// occasionally none.
     fn pick_fault_kinds(&mut self, kinds: &[&[FaultKind]]) -> Vec<FaultKind> {
         let mut kinds = kinds.concat();
         kinds.retain(|kind| match kind {
@@ -324,7 +333,8 @@ impl ScriptBuilder<'_> {
         swarm(&mut self.rng, &kinds, 3)
     }
 
-    /// Draws faults of one node that must not get it excluded, with time to recover between them. Returns that node.
+    /// Draws faults of one node that must not get it excluded, with time to recover between them.
+    /// Returns that node.
     fn brief_faults(&mut self, length: Duration, is_patient: bool) -> Vec<NodeId> {
         use FaultKind as K;
         let (settings, round) = (&self.world.settings, self.world.round());
@@ -357,11 +367,13 @@ impl ScriptBuilder<'_> {
         vec![victim]
     }
 
-    /// Draws faults of any length for up to `most` victims, which it returns. The faults of different victims overlap.
+    /// Draws faults of any length for up to `most` victims, which it returns. The faults of
+    /// different victims overlap.
     fn lasting_faults(&mut self, length: Duration, most: usize) -> Vec<NodeId> {
         let (settings, round) = (&self.world.settings, self.world.round());
         let all = settings.ids();
-        // Resizing needs an odd number of nodes, because removing one of them then leaves the size of a majority unchanged.
+        // Resizing needs an odd number of nodes, because removing one of them then leaves the size
+        // of a majority unchanged.
         if all.len() % 2 == 1 && self.world.scheduling_delay.is_zero() && self.rng.chance(60) {
             let reloads_at = (most < all.len()).then_some(all[0]);
             self.resize(length / 10..length, reloads_at);
@@ -369,15 +381,15 @@ impl ScriptBuilder<'_> {
         }
         let victims: BTreeSet<NodeId> = (0..most.min(4)).map(|_| *self.rng.pick(&all)).collect();
         let mut kinds = self.pick_fault_kinds(&[HARMLESS, OUTAGES, HARMFUL]);
-        // Unless knet finds a relay in time, one end of a broken path must be excluded, and no node can tell which end is faulty. A healthy
-        // node could be hit, so such faults are left out.
+        // Unless knet finds a relay in time, one end of a broken path must be excluded, and no node
+        // can tell which end is faulty. A healthy node could be hit, so such faults are left out.
         let has_relays = self.world.links > 0 && self.world.rotation() <= RELAY_ROTATION_MAX;
         kinds.retain(|it| it.hits_one_host() || has_relays || most == all.len());
         let lengths = [round / 30, round / 3, round, round * 5];
         let generator = FaultGenerator {
             victims: victims.iter().map(|it| it.0).collect(),
-            // The token still has to circulate within its timeout. Neither corosync nor ringwright excludes a node that answers but delays
-            // the token for longer.
+            // The token still has to circulate within its timeout. Neither corosync nor ringwright
+            // excludes a node that answers but delays the token for longer.
             delay_max: settings.timing.token() / 4 / u32::try_from(victims.len()).expect("few"),
             // The worst time for a fault is the change of membership that another fault has caused.
             clustering: (600, Duration::from_millis(400)),
@@ -387,8 +399,9 @@ impl ScriptBuilder<'_> {
         victims.into_iter().collect()
     }
 
-    /// Simulates an operator who removes the last node from all files, and later adds it again. With `reloads_at`, that node makes all
-    /// members reload their files; otherwise they are restarted one after the other.
+    /// Simulates an operator who removes the last node from all files, and later adds it again.
+    /// With `reloads_at`, that node makes all members reload their files; otherwise they are
+    /// restarted one after the other.
     fn resize(&mut self, time: Range<Duration>, reloads_at: Option<NodeId>) {
         let mut others = self.world.settings.ids();
         let last = others.pop().expect("a cluster has nodes");

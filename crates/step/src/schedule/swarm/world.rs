@@ -1,5 +1,6 @@
-//! The environment of a swarm schedule: the properties of its machines and its network that hold for the whole run, such as the number of
-//! nodes, the latency and the speed of the disks. The seed picks each from a table here, before any fault is drawn.
+//! The environment of a swarm schedule: the properties of its machines and its network that hold
+//! for the whole run, such as the number of nodes, the latency and the speed of the disks. The seed
+//! picks each from a table here, before any fault is drawn.
 
 use std::fmt;
 use std::time::Duration;
@@ -16,7 +17,8 @@ pub(super) const WHOLE: &str = "whole.conf";
 /// The name of the corosync.conf without the last node.
 pub(super) const SMALLER: &str = "smaller.conf";
 
-/// The numbers of nodes that a seed picks from. In this table and the following ones, a repeated value is more likely.
+/// The numbers of nodes that a seed picks from. In this table and the following ones, a repeated
+/// value is more likely.
 const NODES: [u32; 12] = [2, 3, 3, 3, 3, 3, 4, 5, 5, 5, 7, 8];
 /// The numbers of knet links; 0 means udpu.
 const LINKS: [u64; 5] = [0, 0, 1, 1, 2];
@@ -46,13 +48,15 @@ const TIMERS: [&str; 10] = [
     "token: 10000\n",
 ];
 
-/// The `totem` lines for more than eight nodes, whose default token timeout would make a run last ten minutes.
+/// The `totem` lines for more than eight nodes, whose default token timeout would make a run last
+/// ten minutes.
 const LARGE_TIMERS: [&str; 2] = [
     "token: 1000\ntoken_coefficient: 50\n",
     "token: 1000\ntoken_coefficient: 50\nfailure_detection: fast\n",
 ];
 
-/// Large clusters take long to simulate, so they are rare. Each entry `(n, nodes)` gives one seed in `n` that many nodes.
+/// Large clusters take long to simulate, so they are rare. Each entry `(n, nodes)` gives one seed
+/// in `n` that many nodes.
 const LARGE: [(u64, u32); 3] = [(2000, 64), (500, 32), (100, 16)];
 
 /// The machines and the network of one seed.
@@ -67,7 +71,8 @@ pub(super) struct World {
     link: Link,
     /// The host whose firewall drops most pings.
     filter: Option<NodeId>,
-    /// The longest scheduling delay: every daemon is repeatedly paused for up to this long. Zero if processors are idle.
+    /// The longest scheduling delay: every daemon is repeatedly paused for up to this long. Zero if
+    /// processors are idle.
     pub(super) scheduling_delay: Duration,
 }
 
@@ -90,7 +95,8 @@ impl World {
         let mut settings = Settings::from_setup(setup, rng.bits()).with_resources();
         settings.sync_time = Duration::from_millis(*rng.pick(&SYNC_TIMES_MS));
         settings.clock_error = *rng.pick(&CLOCK_ERRORS);
-        // A ring is only stable if its token circulates well within its timeout, so the delay of each hop is capped.
+        // A ring is only stable if its token circulates well within its timeout, so the delay of
+        // each hop is capped.
         let hop_max = settings.timing.token() / 4 / nodes;
         let one_way = hop_max.min(Duration::from_micros(*rng.pick(&ROUND_TRIPS_US)) / 2);
         let scheduling_delay = Duration::from_millis(*rng.pick(&SCHEDULING_DELAYS_MS));

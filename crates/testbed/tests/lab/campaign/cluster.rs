@@ -1,4 +1,5 @@
-//! Nodes with floating addresses, services and working fence devices, and two machines outside the cluster.
+//! Nodes with floating addresses, services and working fence devices, and two machines outside the
+//! cluster.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -29,7 +30,8 @@ const BOOT: Duration = Duration::from_secs(2);
 /// A member may still be considered lost for this long after a fault.
 const DOUBT: Duration = Duration::from_secs(5);
 
-/// A fence device. It leaves its input in its host's `/run/power`, and answers once the machine was switched.
+/// A fence device. It leaves its input in its host's `/run/power`, and answers once the machine was
+/// switched.
 const FENCE_AGENT: &str = r#"#!/bin/sh
 case "$*" in *metadata*) asked=action=metadata ;; *) asked=$(cat) ;; esac
 case "$asked" in
@@ -53,7 +55,8 @@ pub(super) struct Setup {
     pub(super) detection: &'static str,
     /// Without fence devices, services may run twice.
     pub(super) fencing: bool,
-    /// Pacemaker runs the resources, on a ring of ringwright and corosync in turn. It may fence a node that was lost briefly.
+    /// Pacemaker runs the resources, on a ring of ringwright and corosync in turn. It may fence a
+    /// node that was lost briefly.
     pub(super) pacemaker: bool,
 }
 
@@ -168,7 +171,8 @@ impl CampaignCluster {
             .for_each(|host| self.lab.configure(host, &conf));
     }
 
-    /// Runs a command of ringwright or pcs on any running node, for at most so many seconds. Returns its output, or the last error.
+    /// Runs a command of ringwright or pcs on any running node, for at most so many seconds.
+    /// Returns its output, or the last error.
     pub(super) fn ask(&self, seconds: u32, line: &str) -> Result<String, String> {
         let tool = if self.setup.pacemaker {
             "pcs"
@@ -266,7 +270,8 @@ impl CampaignCluster {
             .all(|host| self.health(host).starts_at.is_none() && self.lab.is_alive(host))
     }
 
-    /// Carries out fence requests, starts nodes that are due, and looks for services that run twice, until the watch is over.
+    /// Carries out fence requests, starts nodes that are due, and looks for services that run
+    /// twice, until the watch is over.
     pub(super) fn supervise(&self) {
         let mut twice = BTreeSet::new();
         wait(Duration::from_hours(24 * 365), || {
@@ -328,7 +333,8 @@ impl CampaignCluster {
         }
     }
 
-    /// Switches a machine off, except for its disk and the faults of its network. It starts again by itself.
+    /// Switches a machine off, except for its disk and the faults of its network. It starts again
+    /// by itself.
     fn switch_off(&self, host: usize) {
         let mut health = self.health(host);
         self.lab.signal_all(host, Signal::SIGKILL);

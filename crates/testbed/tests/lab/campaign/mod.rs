@@ -1,4 +1,5 @@
-//! Random faults on real daemons, round after round. A watcher on the bridge probes every host for every address, and these must hold:
+//! Random faults on real daemons, round after round. A watcher on the bridge probes every host for
+//! every address, and these must hold:
 //!
 //! | | |
 //! |---|---|
@@ -6,8 +7,9 @@
 //! | no harm | no reachable node is fenced, and no machine outside the cluster loses a packet |
 //! | placed | everything runs without a clean-up, soon after a round's last fault |
 //!
-//! `RINGWRIGHT_MINUTES` (default 60), `RINGWRIGHT_NODES` (4), `RINGWRIGHT_SEED` and `RINGWRIGHT_ONLY=kill,unplug` vary a run. A failure
-//! prints the line that repeats its round: the same faults, though not to the millisecond.
+//! `RINGWRIGHT_MINUTES` (default 60), `RINGWRIGHT_NODES` (4), `RINGWRIGHT_SEED` and
+//! `RINGWRIGHT_ONLY=kill,unplug` vary a run. A failure prints the line that repeats its round: the
+//! same faults, though not to the millisecond.
 #![expect(clippy::disallowed_methods, reason = "real daemons run in real time")]
 
 mod cluster;
@@ -127,7 +129,8 @@ fn round(cluster: &CampaignCluster, number: u64, rng: &mut Rng) -> bool {
     }
     wait(Duration::from_mins(1), || end_due(&mut lasting));
     wait(Duration::from_secs(30), || cluster.is_whole());
-    // The slowest agent takes a second. Pacemaker detects faults later, fences first, and then decides again.
+    // The slowest agent takes a second. Pacemaker detects faults later, fences first, and then
+    // decides again.
     let (mended, limit) = (
         Instant::now(),
         Duration::from_secs(if cluster.setup.pacemaker { 90 } else { 11 }),

@@ -1,8 +1,8 @@
 //! Finds out which hosts answer for an address, with probes on the bridge every 50 ms.
 //!
-//! Each host is probed at its Ethernet address, so the answers of two owners are both received. An address may move there and back between
-//! two probes, but not between two answers to one. An announcement by one host while another answers is also an error: it misleads the
-//! neighbours.
+//! Each host is probed at its Ethernet address, so the answers of two owners are both received. An
+//! address may move there and back between two probes, but not between two answers to one. An
+//! announcement by one host while another answers is also an error: it misleads the neighbours.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io::IoSliceMut;
@@ -30,7 +30,8 @@ const MOVE: Duration = Duration::from_millis(4);
 const ME4: [u8; 4] = [192, 168, 56, 250];
 const ME6: Ipv6Addr = Ipv6Addr::new(0xfd00, 0x56, 0, 0, 0, 0, 0, 0x250);
 const PING: [u8; 2] = [0x57; 2];
-/// Probe numbers wrap around after this many. An ARP request encodes its number in an unused sender address, counting from `ASKER`.
+/// Probe numbers wrap around after this many. An ARP request encodes its number in an unused sender
+/// address, counting from `ASKER`.
 const NUMBERS: usize = 50;
 const ASKER: u8 = 200;
 
@@ -46,8 +47,8 @@ pub(crate) struct Watch {
     failures: Mutex<BTreeSet<String>>,
 }
 
-/// An address's last answers, each with its host, and when it was asked and answered; and announcements that are in doubt, each with its
-/// time, the owner, and the announcer.
+/// An address's last answers, each with its host, and when it was asked and answered; and
+/// announcements that are in doubt, each with its time, the owner, and the announcer.
 #[derive(Default)]
 struct Sightings {
     answers: VecDeque<(usize, Duration, Duration)>,
@@ -190,7 +191,8 @@ impl Watch {
             ));
         }
         strays.retain(|(when, ..)| *when + SOON > at);
-        // A host that answered just before and just after the announcement was the owner all the time.
+        // A host that answered just before and just after the announcement was the owner all the
+        // time.
         let is_stray = |(when, owner, by): &mut (Duration, usize, usize)| {
             *owner == host && asked > *when && answers.iter().all(|it| it.0 != *by)
         };
@@ -200,7 +202,8 @@ impl Watch {
         answers.push_back((host, asked, at));
     }
 
-    /// Sends datagrams in both directions between two machines outside the cluster. One that takes a second is lost.
+    /// Sends datagrams in both directions between two machines outside the cluster. One that takes
+    /// a second is lost.
     pub(super) fn clients(&self, lab: &Lab, hosts: [usize; 2]) {
         hurry();
         let sockets =
@@ -331,7 +334,8 @@ fn requests<'a>(
     frames
 }
 
-/// Parses an answer or an announcement, padded to 128 bytes. Returns its address, and the number of the request that it answers.
+/// Parses an answer or an announcement, padded to 128 bytes. Returns its address, and the number of
+/// the request that it answers.
 fn read(frame: &[u8]) -> Option<(IpAddr, Option<u8>)> {
     let body = &frame[14..];
     let v4 = |at: usize| IpAddr::from(<[u8; 4]>::try_from(&body[at..at + 4]).unwrap());

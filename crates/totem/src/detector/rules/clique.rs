@@ -1,8 +1,10 @@
-//! Of two candidates that don't hear each other, the one with the worse [`Rank`](crate::detector::peers::Rank) is excluded.
+//! Of two candidates that don't hear each other, the one with the worse
+//! [`Rank`](crate::detector::peers::Rank) is excluded.
 //!
-//! Each node goes through the candidates in the order of their ranks, and keeps a candidate if it has a path to all candidates kept so far.
-//! The members of the first such clique hear each other's JOINs, so all of them compute that same clique, whomever else they hear.
-//! Sources: Suresh and others, "Stable and Consistent Membership at Scale with Rapid"; Ng and others, "Omni-Paxos".
+//! Each node goes through the candidates in the order of their ranks, and keeps a candidate if it
+//! has a path to all candidates kept so far. The members of the first such clique hear each other's
+//! JOINs, so all of them compute that same clique, whomever else they hear. Sources: Suresh and
+//! others, "Stable and Consistent Membership at Scale with Rapid"; Ng and others, "Omni-Paxos".
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -12,7 +14,8 @@ use crate::detector::observation::View;
 use crate::detector::peers::{Candidate, Peers, Proposal};
 use crate::{Instant, NodeId};
 
-/// Returns the candidates that answer this node, but have to be excluded because the path between them and a better candidate is broken.
+/// Returns the candidates that answer this node, but have to be excluded because the path between
+/// them and a better candidate is broken.
 pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
     let is_live = |it: &Candidate| it.since.is_some() && it.answered.is_some() && !it.is_overdue;
     let live = peers.candidates.values().filter(|it| is_live(it));
@@ -23,12 +26,14 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
         return Vec::new();
     }
     let answer = view.deadlines().answer_timeout();
-    // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that all its paths work.
+    // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that
+    // all its paths work.
     proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
     let timeout = path_timeout(view);
     // A node that the last ring was formed without gets no grace period.
     let grace = |node| timeout * u32::from(!peers.was_excluded(node));
-    // corosync only lists a node after its own timeout, so the only further wait is for the other nodes' JOINs to arrive.
+    // corosync only lists a node after its own timeout, so the only further wait is for the other
+    // nodes' JOINs to arrive.
     let has_lasted = |report: &Proposal, since: Instant, wait| {
         report.received
             >= since
@@ -38,7 +43,8 @@ pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId>
                     wait
                 }
     };
-    // This runs for each JOIN, so it only visits the reported paths. Comparing all pairs would overload a large ring.
+    // This runs for each JOIN, so it only visits the reported paths. Comparing all pairs would
+    // overload a large ring.
     let (mut kept, mut missed_by_kept) = (BTreeSet::from([view.me]), BTreeSet::new());
     let mut losers = Vec::new();
     for next in proposals {

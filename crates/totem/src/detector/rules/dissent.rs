@@ -1,7 +1,8 @@
-//! The dissent rule: a candidate that answers, but keeps sending different lists, is eventually given up. This replaces Totem's consensus
-//! timeout.
+//! The dissent rule: a candidate that answers, but keeps sending different lists, is eventually
+//! given up. This replaces Totem's consensus timeout.
 //!
-//! This node then reports the candidate as unheard, so that all other nodes resolve the disagreement like a broken path.
+//! This node then reports the candidate as unheard, so that all other nodes resolve the
+//! disagreement like a broken path.
 
 use crate::detector::observation::View;
 use crate::detector::peers::Peers;
@@ -10,7 +11,8 @@ use crate::wire::Join;
 /// Handles a JOIN that is an answer, before the candidate's `answered` is updated.
 pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &Join) {
     let candidate = peers.candidate(join.system_from);
-    // A long gap between two answers restarts the count: this node may have been paused, and the JOIN may be outdated.
+    // A long gap between two answers restarts the count: this node may have been paused, and the
+    // JOIN may be outdated.
     let goes_on = candidate
         .answered
         .is_some_and(|at| view.now < at + view.timing.consensus);

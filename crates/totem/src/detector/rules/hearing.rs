@@ -1,7 +1,9 @@
-//! Nodes exchange what they observe. Each JOIN lists the candidates that its sender doesn't hear, and only counts as an answer for the
-//! other candidates. So a path that is broken in one direction looks the same from both of its ends.
+//! Nodes exchange what they observe. Each JOIN lists the candidates that its sender doesn't hear,
+//! and only counts as an answer for the other candidates. So a path that is broken in one direction
+//! looks the same from both of its ends.
 //!
-//! Unlike an entry in Totem's failed list, an observation is never copied from another node, and ends with the next JOIN that arrives.
+//! Unlike an entry in Totem's failed list, an observation is never copied from another node, and
+//! ends with the next JOIN that arrives.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -14,7 +16,8 @@ use crate::{Instant, NodeId};
 
 /// Returns what this node appends to its JOINs.
 pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Observations {
-    // A node that has filled in the commit token waits for no more JOINs, and corosync sends none at that stage.
+    // A node that has filled in the commit token waits for no more JOINs, and corosync sends none
+    // at that stage.
     let wait = if peers.stage == Stage::Gather {
         view.deadlines().answer_timeout()
     } else {
@@ -33,7 +36,8 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
     }
 }
 
-/// Returns since when this node hasn't heard a candidate. [`Instant::ZERO`] has the candidate reported at once.
+/// Returns since when this node hasn't heard a candidate. [`Instant::ZERO`] has the candidate
+/// reported at once.
 fn unheard_since(
     peers: &Peers,
     view: &View<'_>,
@@ -47,8 +51,9 @@ fn unheard_since(
     } else if last_join >= candidate.since {
         last_join
     } else if last_frame >= candidate.since && !view.is_member(node) {
-        // The path from this candidate works, but its ring isn't gathering yet: our JOINs have a long way to go, or fall into a quarantine.
-        // Until it gathers, that ring only has to send one frame in each `merge` interval, from any of its members.
+        // The path from this candidate works, but its ring isn't gathering yet: our JOINs have a
+        // long way to go, or fall into a quarantine. Until it gathers, that ring only has to send
+        // one frame in each `merge` interval, from any of its members.
         Some(peers.last_received + view.timing.merge)
     } else if candidate.is_overdue {
         // A node that was excluded without having been heard should learn that as soon as possible.
@@ -73,7 +78,8 @@ pub(super) fn outage_end(peers: &Peers, view: &View<'_>) -> Option<Instant> {
 /// Returns the rank of `node`, from the observations that the node has sent.
 fn rank(view: &View<'_>, node: NodeId, said: &Observations) -> Rank {
     Rank {
-        // A node that was away still believes that its old ring is the majority. If our ring has the majority, we know better.
+        // A node that was away still believes that its old ring is the majority. If our ring has
+        // the majority, we know better.
         is_newcomer: !said.has_majority || view.has_majority() && !view.is_member(node),
         was_away: said.was_away,
         is_corosync: view.modes.advertised.is_corosync(node),
@@ -90,7 +96,8 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
         view.deadlines().answer_timeout(),
     );
     let is_late = peers.stage == Stage::Gather && now > peers.gather_began + wait / 2;
-    // If the first JOIN of this gather phase comes late, the outage was probably this node's own. The other nodes then get their time anew.
+    // If the first JOIN of this gather phase comes late, the outage was probably this node's own.
+    // The other nodes then get their time anew.
     let is_heard =
         |it: &Candidate| it.proposal.as_ref().map(|it| it.received) >= Some(peers.gather_began);
     let was_unplugged =
@@ -99,18 +106,21 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
         peers.reconnected = Some(now);
     }
     let before = peers.candidate(from).proposal.take();
-    // corosync appends nothing. It never takes a failed node back, so its failed list has the effect of broken paths.
+    // corosync appends nothing. It never takes a failed node back, so its failed list has the
+    // effect of broken paths.
     let mut said = join.observations.clone().unwrap_or_else(|| Observations {
         has_majority: view.has_majority(),
         was_away: false,
         broken_paths: u16::try_from(join.failed_list.len()).unwrap_or(u16::MAX),
         unheard: join.failed_list.clone(),
     });
-    // A node may not know that it was away, and corosync doesn't say so. A late first JOIN shows it.
+    // A node may not know that it was away, and corosync doesn't say so. A late first JOIN shows
+    // it.
     said.was_away |= before.as_ref().map_or(is_late, |it| it.rank.was_away);
     let since = |node: &NodeId| match &before {
         Some(before) => before.unheard.get(node).copied().unwrap_or(now),
-        // A node that has gathered alone only misses JOINs because this ring has sent none so far. Its first report gets a grace period.
+        // A node that has gathered alone only misses JOINs because this ring has sent none so far.
+        // Its first report gets a grace period.
         None => now + wait,
     };
     let proposal = Proposal {
@@ -124,7 +134,8 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
         rank: rank(view, from, &said),
     };
     let misses_me = proposal.unheard.contains_key(&view.me);
-    // Only one of two nodes gives way when it is excluded. Otherwise each would go on excluding the other for that reason alone.
+    // Only one of two nodes gives way when it is excluded. Otherwise each would go on excluding the
+    // other for that reason alone.
     let outranks_me = || proposal.rank < rank(view, view.me, &observations(peers, view));
     let is_refusal = misses_me
         || proposal.lists.is_failed(view.me) && outranks_me() && !view.lists.is_failed(view.me);
@@ -133,8 +144,8 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     !is_refusal && !candidate.is_rejected
 }
 
-/// Returns the nodes that have excluded this node and want a ring with a node of a better rank than this node's. They won't readmit this
-/// node, whatever their own ranks are.
+/// Returns the nodes that have excluded this node and want a ring with a node of a better rank than
+/// this node's. They won't readmit this node, whatever their own ranks are.
 pub(in crate::detector) fn nodes_siding_with_better_rank(
     peers: &Peers,
     view: &View<'_>,
@@ -157,7 +168,8 @@ pub(in crate::detector) fn nodes_siding_with_better_rank(
         .collect()
 }
 
-/// Returns true if a candidate's last JOIN is an answer in this gather phase, and has this node's own lists.
+/// Returns true if a candidate's last JOIN is an answer in this gather phase, and has this node's
+/// own lists.
 pub(in crate::detector) fn agrees(peers: &Peers, view: &View<'_>, candidate: &Candidate) -> bool {
     let is_same =
         |it: &Proposal| candidate.answered == Some(it.received) && it.lists == *view.lists;
@@ -166,7 +178,8 @@ pub(in crate::detector) fn agrees(peers: &Peers, view: &View<'_>, candidate: &Ca
         && candidate.proposal.as_ref().is_some_and(is_same)
 }
 
-/// Returns true if a candidate says that it doesn't hear the node from which it would get the token.
+/// Returns true if a candidate says that it doesn't hear the node from which it would get the
+/// token.
 pub(in crate::detector) fn misses_predecessor(
     peers: &Peers,
     view: &View<'_>,

@@ -81,7 +81,8 @@ pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>) {
     }
 }
 
-/// Logs a node that has been saying for a whole `token` that it is isolated. That node doesn't hear this ring's announcements.
+/// Logs a node that has been saying for a whole `token` that it is isolated. That node doesn't hear
+/// this ring's announcements.
 pub(in crate::detector) fn on_isolated(peers: &mut Peers, view: &mut View<'_>, node: NodeId) {
     let (now, period, peer) = (view.now, view.timing.token, peers.peer(node));
     // After a gap in the node's frames, or a pause of this process, the count starts again.

@@ -1,12 +1,13 @@
 //! The ping rule: ICMP pings tell a dead host from a paused process.
 //!
-//! When the token is overdue, each member pings the hosts of a few neighbours in the ring. A host that answers is up, so at most its
-//! process is paused, and the ring waits for it as long as it would without pings. A host that is silent while another host answers is cut
-//! off, switched off or stalled, and its node is suspected.
+//! When the token is overdue, each member pings the hosts of a few neighbours in the ring. A host
+//! that answers is up, so at most its process is paused, and the ring waits for it as long as it
+//! would without pings. A host that is silent while another host answers is cut off, switched off
+//! or stalled, and its node is suspected.
 //!
-//! A missing answer only means something if the host would have answered. Packet filters block pings or limit their rate, and may be loaded
-//! at any time. So each host is tested with a burst of pings, and then with one ping each second. It is only judged while it passes these
-//! tests.
+//! A missing answer only means something if the host would have answered. Packet filters block
+//! pings or limit their rate, and may be loaded at any time. So each host is tested with a burst of
+//! pings, and then with one ping each second. It is only judged while it passes these tests.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -25,11 +26,13 @@ use crate::tuning::{
 use crate::wire::Extension;
 use crate::{Instant, NodeId};
 
-/// A node with unanswered pings speaks once in each `detect_unreachable`. It counts as heard for this many times as long.
+/// A node with unanswered pings speaks once in each `detect_unreachable`. It counts as heard for
+/// this many times as long.
 const HEARD_FACTOR: u32 = 3;
 
-/// Returns the first few nodes after `me` in the order of `ring`, and the node before it. A ring of two has no third host whose answer
-/// would show that this node's own link works, so it has no neighbours.
+/// Returns the first few nodes after `me` in the order of `ring`, and the node before it. A ring of
+/// two has no third host whose answer would show that this node's own link works, so it has no
+/// neighbours.
 fn neighbours(ring: impl Iterator<Item = NodeId>, me: NodeId) -> Vec<NodeId> {
     let mut others: Vec<_> = ring.collect();
     let position = others.iter().position(|node| *node == me).unwrap_or(0);
@@ -52,8 +55,9 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &View<'_>) {
     }
 }
 
-/// Handles a visit of the token: sends the test pings that are due, and schedules the first real pings for the time when the token will be
-/// overdue. `rest` is how long the representative may hold the token.
+/// Handles a visit of the token: sends the test pings that are due, and schedules the first real
+/// pings for the time when the token will be overdue. `rest` is how long the representative may
+/// hold the token.
 pub(in crate::detector) fn on_token(peers: &mut Peers, view: &mut View<'_>, rest: Duration) {
     (peers.overdue_since, peers.next_pings) = (None, None);
     if view.timing.detection.unreachable.is_zero() || peers.monitored.is_empty() {
@@ -84,14 +88,15 @@ fn note_answer(all: &mut VecMap<NodeId, Peer>, node: NodeId, asked: Instant, now
     peer.answer_time.record_sample(now, now.since(asked));
 }
 
-/// Returns the number of test pings to send to a host now: none, one for a trusted host, or a burst. A host that keeps failing is tested
-/// less and less often.
+/// Returns the number of test pings to send to a host now: none, one for a trusted host, or a
+/// burst. A host that keeps failing is tested less and less often.
 fn test_pings_due(host: &mut MonitoredHost, now: Instant) -> u32 {
     let pause = BACKGROUND_INTERVAL * (1 << host.failed_bursts.min(DOUBLINGS_MAX));
     if host.tested.is_some_and(|at| now < at + pause) {
         return 0;
     }
-    // The last test is incomplete, so the host's silence can no longer be trusted to mean a failure.
+    // The last test is incomplete, so the host's silence can no longer be trusted to mean a
+    // failure.
     if host.answers_owed > 0 {
         host.failed_bursts += u32::from(!host.is_trusted);
         host.is_trusted = false;
@@ -119,7 +124,8 @@ pub(in crate::detector) fn on_host_up(peers: &mut Peers, now: Instant, node: Nod
     host.answers_owed = host.answers_owed.saturating_sub(1);
 }
 
-/// Records that a host is up. It isn't pinged again until the token has returned, as that might only exceed its rate limit.
+/// Records that a host is up. It isn't pinged again until the token has returned, as that might
+/// only exceed its rate limit.
 pub(in crate::detector) fn on_alive(peers: &mut Peers, now: Instant, node: NodeId) {
     if let Some(host @ MonitoredHost { answered: None, .. }) = peers.monitored.get_mut(&node)
         && let Some(asked) = host.asked
@@ -142,8 +148,8 @@ pub(in crate::detector) fn on_relayed(peers: &mut Peers, now: Instant, node: Nod
     }
 }
 
-/// Restarts the timeouts of silent hosts when a message of the ring arrives. The token and the answers to pings may be queued behind more
-/// messages.
+/// Restarts the timeouts of silent hosts when a message of the ring arrives. The token and the
+/// answers to pings may be queued behind more messages.
 pub(in crate::detector) fn on_message(peers: &mut Peers, now: Instant) {
     for host in peers
         .monitored
@@ -171,8 +177,8 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
         |since| now < since + least * QUEUE_FACTOR && now >= peers.told_overdue + least;
     if peers.overdue_since.is_none_or(may_repeat) {
         peers.told_overdue = now;
-        // This tells the nodes that monitor us that we are alive, even if their pings wait in a queue. It also provokes an ICMP refusal
-        // from a host whose daemon has died.
+        // This tells the nodes that monitor us that we are alive, even if their pings wait in a
+        // queue. It also provokes an ICMP refusal from a host whose daemon has died.
         for node in neighbours(view.members.iter().rev().copied(), view.me) {
             view.decide(Verdict::SendHoldCancel(node, Extension::TokenOverdue));
         }
@@ -187,11 +193,13 @@ pub(in crate::detector) fn on_timeout(peers: &mut Peers, view: &mut View<'_>) {
                 host.asked.get_or_insert(now);
                 view.decide(Verdict::Ping(node));
             }
-            // Pings are frequent at first, to make up for losses. They become rarer, since a long silence isn't caused by loss.
+            // Pings are frequent at first, to make up for losses. They become rarer, since a long
+            // silence isn't caused by loss.
             peers.next_pings = Some(now + (waited / 32).clamp(PING_INTERVAL, PING_INTERVAL * 10));
         }
     }
-    // If this process has woken up late, the answers may be waiting in its socket. So only the silence until `due` counts.
+    // If this process has woken up late, the answers may be waiting in its socket. So only the
+    // silence until `due` counts.
     for node in unreachable(peers, view, due) {
         // This node is heard but hears nothing, and no queue was the reason. A link that flaps
         // mustn't make the ring wait for a queue each time.
@@ -238,8 +246,8 @@ fn is_deaf(peers: &Peers, view: &View<'_>, until: Instant) -> bool {
         && peers.monitored.iter().any(is_late)
 }
 
-/// Returns the nodes whose hosts have been silent for too long since another host answered. Until then, this node's own link may be at
-/// fault.
+/// Returns the nodes whose hosts have been silent for too long since another host answered. Until
+/// then, this node's own link may be at fault.
 fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
     let Some(first_answer) = peers
         .monitored

@@ -1,7 +1,8 @@
-//! A node whose attempts to join keep failing is ignored for a while, as each attempt interrupts the ring.
+//! A node whose attempts to join keep failing is ignored for a while, as each attempt interrupts
+//! the ring.
 //!
-//! The quarantine grows with each failure: a busy machine is soon heard again, and a broken path may last. corosync accepts each
-//! attempt at once, and waits for `consensus` each time.
+//! The quarantine grows with each failure: a busy machine is soon heard again, and a broken path
+//! may last. corosync accepts each attempt at once, and waits for `consensus` each time.
 
 use crate::detector::observation::{Verdict, View};
 use crate::detector::peers::Peers;
@@ -23,8 +24,8 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
         view.timing.token + view.timing.consensus,
         view.deadlines().answer_timeout(),
     );
-    // A ring without a majority keeps its quarantines short. It has less work to interrupt, and two rings that both ignore each other for
-    // long may never meet.
+    // A ring without a majority keeps its quarantines short. It has less work to interrupt, and two
+    // rings that both ignore each other for long may never meet.
     let longest = if size * 2 > view.nodes.len() {
         full_timeout
     } else {
@@ -45,8 +46,8 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
         }
         peer.exclusions += 1;
         peer.quarantined_until = now;
-        // The first two attempts are free, since after a short outage an attempt may cross with the new ring. A lone node has no ring to
-        // protect.
+        // The first two attempts are free, since after a short outage an attempt may cross with the
+        // new ring. A lone node has no ring to protect.
         if let Some(repeats) = peer.exclusions.checked_sub(3).filter(|_| size > 1) {
             peer.quarantined_until =
                 now + (shortest * (1 << (repeats * 2).min(DOUBLINGS_MAX))).min(longest);
@@ -57,7 +58,8 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
     }
 }
 
-/// Forgets the failed attempts of a node, because it is a member again or their cause has probably gone.
+/// Forgets the failed attempts of a node, because it is a member again or their cause has probably
+/// gone.
 pub(in crate::detector) fn lift(peers: &mut Peers, node: NodeId) {
     if let Some(peer) = peers.all.get_mut(&node) {
         (peer.exclusions, peer.quarantined_until) = (0, Instant::ZERO);

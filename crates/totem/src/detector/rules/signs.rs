@@ -1,5 +1,5 @@
-//! The rule of certain signs: a closed port, a new process, a LEAVE and a lost carrier need no timeout, so they start a gather phase at
-//! once (Leners and others, "Falcon").
+//! The rule of certain signs: a closed port, a new process, a LEAVE and a lost carrier need no
+//! timeout, so they start a gather phase at once (Leners and others, "Falcon").
 
 use core::time::Duration;
 
@@ -8,7 +8,8 @@ use crate::detector::peers::{Peers, Sign, Stage};
 use crate::event::GatherReason;
 use crate::{Instant, NodeId};
 
-/// Handles an ICMP refusal from a node's host. `checked` is how long the transport has already waited for the node since.
+/// Handles an ICMP refusal from a node's host. `checked` is how long the transport has already
+/// waited for the node since.
 pub(in crate::detector) fn on_refusal(
     peers: &mut Peers,
     view: &mut View<'_>,
@@ -47,8 +48,8 @@ pub(super) fn suspect(
 pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, node: NodeId) {
     let candidate = peers.candidate(node);
     (candidate.answered, candidate.is_overdue) = (Some(view.now), false);
-    // A refusal may answer a datagram from before the node's start. A false refusal may come from a packet filter, whose
-    // further refusals would start one gather phase after the other.
+    // A refusal may answer a datagram from before the node's start. A false refusal may come from a
+    // packet filter, whose further refusals would start one gather phase after the other.
     let quiet = match candidate.suspicion.take() {
         Some((Sign::Refusal, _)) => view.timing.token,
         _ => view.timing.join * 2,
@@ -57,17 +58,18 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, node: N
     *until = (*until).max(view.now + quiet);
 }
 
-/// Excludes a node that has itself said that it is gone: it is leaving, has declared itself failed, or has restarted. This applies in a
-/// patient ring too.
+/// Excludes a node that has itself said that it is gone: it is leaving, has declared itself failed,
+/// or has restarted. This applies in a patient ring too.
 pub(in crate::detector) fn on_departure(peers: &mut Peers, node: NodeId) {
     let candidate = peers.candidate(node);
     (candidate.is_overdue, candidate.answered) = (true, None);
 }
 
-/// Suspects the node `by`, which has excluded this node and won't readmit it. The sooner this node forms a ring of its own, the sooner it
-/// stops acting on the old ring's quorum.
+/// Suspects the node `by`, which has excluded this node and won't readmit it. The sooner this node
+/// forms a ring of its own, the sooner it stops acting on the old ring's quorum.
 pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: NodeId) {
-    // A JOIN that has waited during a stall of this node is outdated, and the next JOIN will be an answer.
+    // A JOIN that has waited during a stall of this node is outdated, and the next JOIN will be an
+    // answer.
     let began = if peers.stage == Stage::Gather {
         peers.gather_began
     } else {
@@ -81,10 +83,12 @@ pub(in crate::detector) fn on_exclusion(peers: &mut Peers, view: &View<'_>, by: 
     peers.candidate(by).suspect(Sign::Exclusion, due);
 }
 
-/// Suspects all other candidates, because this node's own address or carrier is gone and no token can arrive.
+/// Suspects all other candidates, because this node's own address or carrier is gone and no token
+/// can arrive.
 pub(in crate::detector) fn on_unplugged(peers: &mut Peers, view: &mut View<'_>) {
     if view.timing.detection.unplugged && view.lists.candidates().nth(1).is_some() {
-        // The other nodes get the answer timeout from now, and again from when the first of them is heard.
+        // The other nodes get the answer timeout from now, and again from when the first of them is
+        // heard.
         let due = *peers.reconnected.insert(view.now);
         let (me, lists) = (view.me, view.lists);
         for node in lists.candidates().filter(|node| *node != me) {

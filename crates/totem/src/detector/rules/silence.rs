@@ -1,5 +1,5 @@
-//! The silence rule: a candidate that doesn't answer in time is excluded, until it does answer. This file has the one formula for that
-//! timeout.
+//! The silence rule: a candidate that doesn't answer in time is excluded, until it does answer.
+//! This file has the one formula for that timeout.
 
 use core::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::detector::peers::{Candidate, Peers, Sign};
 use crate::tuning::DOUBT_FACTOR;
 use crate::{Instant, NodeId};
 
-/// Marks the candidates whose timeout has expired. Returns the next deadline of any other candidate.
+/// Marks the candidates whose timeout has expired. Returns the next deadline of any other
+/// candidate.
 pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<Instant> {
     let limits = Limits::new(peers, view);
     let mut next = None;
@@ -25,16 +26,17 @@ pub(in crate::detector) fn review(peers: &mut Peers, view: &View<'_>) -> Option<
     next
 }
 
-/// Returns how long the path between two members has to be reported as broken before one of the two is excluded. A node only reports a
-/// path after its answer timeout, so that part of the wait has already passed.
+/// Returns how long the path between two members has to be reported as broken before one of the two
+/// is excluded. A node only reports a path after its answer timeout, so that part of the wait has
+/// already passed.
 pub(super) fn path_timeout(view: &View<'_>) -> Duration {
     let (deadlines, consensus) = (view.deadlines(), view.timing.consensus);
     match view.timing.suspect_timeout() {
         Some(wait) => (deadlines.token_timeout() + deadlines.suspect_timeout(wait))
             .min(consensus)
             .saturating_sub(deadlines.answer_timeout()),
-        // A patient ring has to wait for all of `consensus`. The reporter's answer timeout may be much shorter than this node's, which
-        // grows with this node's own pauses.
+        // A patient ring has to wait for all of `consensus`. The reporter's answer timeout may be
+        // much shorter than this node's, which grows with this node's own pauses.
         None => consensus.saturating_sub(deadlines.shortest_answer_timeout()),
     }
 }
@@ -70,11 +72,12 @@ impl Limits {
         let has_answers = peers.candidates.values().any(|it| peers.has_answered(it));
         let is_connected =
             has_answers || peers.monitored.values().any(|host| host.answered.is_some());
-        // If a node is connected but misses most members, the fault is more likely its own (Dadgar, Phillips and Currey, "Lifeguard").
+        // If a node is connected but misses most members, the fault is more likely its own (Dadgar,
+        // Phillips and Currey, "Lifeguard").
         let doubt = DOUBT_FACTOR * u32::from(is_connected && misses_most(peers, view));
         let doubts_until = peers.gather_began + suspect.unwrap_or_default() * doubt;
-        // After a pause, the answers still wait in the socket. After an outage, libknet only uses its end of a link again after
-        // about `consensus`.
+        // After a pause, the answers still wait in the socket. After an outage, libknet only uses
+        // its end of a link again after about `consensus`.
         let returned = outage_end(peers, view);
         let after_return = |wait| returned.map_or(Instant::ZERO, |at| at + wait);
         let links = if has_answers {
@@ -94,8 +97,8 @@ impl Limits {
         }
     }
 
-    /// Returns the time at which a candidate is excluded unless it answers. `exclusions` is the number of consecutive rings that were
-    /// formed without the candidate.
+    /// Returns the time at which a candidate is excluded unless it answers. `exclusions` is the
+    /// number of consecutive rings that were formed without the candidate.
     fn deadline(
         &self,
         view: &View<'_>,
@@ -108,13 +111,14 @@ impl Limits {
             .filter(|_| candidate.since.is_some() && !candidate.is_overdue)?;
         let is_fast = view.timing.suspect_timeout().is_some();
         let by_silence = self.suspect.and_then(|suspect| {
-            // A majority doesn't wait long for a node that it has already excluded. A patient ring gives that node the full timeout once
-            // more.
+            // A majority doesn't wait long for a node that it has already excluded. A patient ring
+            // gives that node the full timeout once more.
             let quiet_until = if view.has_majority() && exclusions > u32::from(!is_fast) {
                 since
             } else if !is_fast {
                 return None;
-                // A member that hasn't answered at all has been silent since the token's last visit, so its wait started then.
+                // A member that hasn't answered at all has been silent since the token's last
+                // visit, so its wait started then.
             } else if view.is_member(node) && candidate.answered < Some(self.began) {
                 self.token_due
             } else {
@@ -125,7 +129,8 @@ impl Limits {
         let by_sign = candidate.suspicion.map(|(sign, due)| match sign {
             Sign::Refusal | Sign::Exclusion => due,
             Sign::Silence => due.max(self.earliest),
-            // A pause of this node doesn't matter: an answer in its socket would have been read before the witness's JOIN.
+            // A pause of this node doesn't matter: an answer in its socket would have been read
+            // before the witness's JOIN.
             Sign::Witness => due.max(self.doubts_until),
         });
         // corosync starts its consensus timeout again whenever it learns of another node.

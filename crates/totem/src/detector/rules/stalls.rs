@@ -1,8 +1,8 @@
-//! The stall rule: a silence that has turned out to be harmless is remembered for minutes, so that a similar silence doesn't change the
-//! ring again.
+//! The stall rule: a silence that has turned out to be harmless is remembered for minutes, so that
+//! a similar silence doesn't change the ring again.
 //!
-//! When a whole host stalls, the timeout for that host's pings grows. When only a process pauses, the ring can't tell which member delays
-//! the token, so the token timeout grows.
+//! When a whole host stalls, the timeout for that host's pings grows. When only a process pauses,
+//! the ring can't tell which member delays the token, so the token timeout grows.
 
 use crate::Instant;
 use crate::detector::observation::{Verdict, View};
@@ -10,8 +10,8 @@ use crate::detector::peers::Peers;
 use crate::event::Event;
 use crate::wire::Join;
 
-/// Records since when each member that the next ring leaves out has been silent. If no member is left out, the token's loss was a false
-/// alarm, and the token timeout grows at once.
+/// Records since when each member that the next ring leaves out has been silent. If no member is
+/// left out, the token's loss was a false alarm, and the token timeout grows at once.
 pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
     // The silence of most members is this node's own outage, and says nothing about them.
     if peers.is_in_minority {
@@ -51,9 +51,10 @@ pub(in crate::detector) fn on_commit(peers: &mut Peers, view: &mut View<'_>) {
 /// Measures the stall of a node that was left out of a ring and has now sent a JOIN.
 pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join: &Join) {
     let (now, peer) = (view.now, peers.peer(join.system_from));
-    // Only a stall lengthens timeouts. A node that has stalled still believes that its old ring has the majority, unlike a node that has
-    // restarted or was cut off. corosync sends no such flag, so its join list has to do. A silence beyond the longest
-    // timeout is ignored, as it would have ended the ring in any case.
+    // Only a stall lengthens timeouts. A node that has stalled still believes that its old ring has
+    // the majority, unlike a node that has restarted or was cut off. corosync sends no such flag,
+    // so its join list has to do. A silence beyond the longest timeout is ignored, as it would have
+    // ended the ring in any case.
     let is_stall = join
         .observations
         .as_ref()

@@ -1,7 +1,8 @@
 //! Process groups, corosync's cpg service: which processes of which nodes are in each named group.
 //!
-//! Joins, leaves and messages travel in the ring's total order, so every node sees the same membership at each message. On a new ring, each
-//! node sends a list of its own processes, from which all nodes rebuild the groups.
+//! Joins, leaves and messages travel in the ring's total order, so every node sees the same
+//! membership at each message. On a new ring, each node sends a list of its own processes, from
+//! which all nodes rebuild the groups.
 
 use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -14,7 +15,8 @@ use crate::NodeId;
 use crate::wire::service::cpg::{GroupName, Message};
 pub use crate::wire::service::cpg::{PartialKind, Reason};
 
-/// Maximum number of group memberships per node, limited by what a join list can carry in one message.
+/// Maximum number of group memberships per node, limited by what a join list can carry in one
+/// message.
 const PROCESSES_MAX: usize = 4096;
 /// Maximum number of memberships of all nodes together; further joins are dropped.
 const MEMBERSHIPS_MAX: usize = 1 << 16;
@@ -62,8 +64,8 @@ pub enum Event {
     },
 }
 
-/// A part of a message that is too long to be sent at once. Members get the whole message if it has up to 16 MiB, and
-/// otherwise an [`Event::Part`](crate::Event::Part) for each part.
+/// A part of a message that is too long to be sent at once. Members get the whole message if it has
+/// up to 16 MiB, and otherwise an [`Event::Part`](crate::Event::Part) for each part.
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -123,12 +125,13 @@ pub struct Groups {
     requested: BTreeSet<(GroupName, u32)>,
     /// The nodes that were in the ring at the last completed synchronisation.
     synchronised: Vec<NodeId>,
-    /// The nodes of `synchronised` that have left the ring since, even if they have come back from another ring. Their processes are
-    /// reported as gone.
+    /// The nodes of `synchronised` that have left the ring since, even if they have come back from
+    /// another ring. Their processes are reported as gone.
     gone: Vec<NodeId>,
     /// The nodes of the ring that is being synchronised.
     present: Vec<NodeId>,
-    /// The list of its processes and their groups that each node has sent in the present synchronisation.
+    /// The list of its processes and their groups that each node has sent in the present
+    /// synchronisation.
     join_lists: VecMap<NodeId, Vec<(u32, GroupName)>>,
     /// The total number of members in all groups.
     memberships: usize,
@@ -161,7 +164,8 @@ impl Groups {
     ///
     /// # Errors
     ///
-    /// Returns a [`JoinError`] if the process has already joined, or if this node has too many memberships.
+    /// Returns a [`JoinError`] if the process has already joined, or if this node has too many
+    /// memberships.
     pub fn join(&mut self, pid: u32, group: &GroupName) -> Result<Message, JoinError> {
         if self.requested.len() >= PROCESSES_MAX {
             return Err(JoinError::TooMany);
@@ -176,7 +180,8 @@ impl Groups {
         })
     }
 
-    /// Handles a local process leaving. Returns the message to multicast, or `None` if it is not in the group.
+    /// Handles a local process leaving. Returns the message to multicast, or `None` if it is not in
+    /// the group.
     pub fn leave(&mut self, pid: u32, group: &GroupName, reason: Reason) -> Option<Message> {
         let asked = self.requested.remove(&(group.clone(), pid));
         asked.then(|| Message::ProcLeave {
@@ -212,7 +217,8 @@ impl Groups {
             .map(|(name, group)| (name, group.members.iter().copied().collect()))
     }
 
-    /// Returns the number of messages dropped because of a sender outside the group, mismatched parts or too many members.
+    /// Returns the number of messages dropped because of a sender outside the group, mismatched
+    /// parts or too many members.
     #[must_use]
     pub fn dropped_messages(&self) -> u64 {
         self.dropped_messages
@@ -223,7 +229,8 @@ impl Groups {
         self.events.pop_front()
     }
 
-    /// Starts synchronisation for a new configuration; `transitional` are the members that moved to it with us.
+    /// Starts synchronisation for a new configuration; `transitional` are the members that moved to
+    /// it with us.
     pub fn sync_init(&mut self, transitional: &[NodeId], members: &[NodeId]) {
         self.join_lists.clear();
         self.present = members.to_vec();
@@ -349,9 +356,9 @@ impl Groups {
         }
     }
 
-    /// Decides whether a message is delivered: its sender and a local process must both be in the group. Returns our own copy of the
-    /// group's name, because the name in the message would keep the message's whole buffer allocated. Counts messages from outside the
-    /// group.
+    /// Decides whether a message is delivered: its sender and a local process must both be in the
+    /// group. Returns our own copy of the group's name, because the name in the message would keep
+    /// the message's whole buffer allocated. Counts messages from outside the group.
     pub(crate) fn accept(&mut self, group: &GroupName, from: Process) -> Option<&GroupName> {
         let group = self.by_name.get_key_value(group);
         let Some((name, group)) = group.filter(|(_, group)| group.members.contains(&from)) else {

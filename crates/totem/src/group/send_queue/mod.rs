@@ -1,5 +1,6 @@
-//! The queue of this node's outgoing messages. When the token arrives, the ring takes them out as packets in the format of corosync's
-//! totempg: short messages share a packet, and long messages are split into fragments.
+//! The queue of this node's outgoing messages. When the token arrives, the ring takes them out as
+//! packets in the format of corosync's totempg: short messages share a packet, and long messages
+//! are split into fragments.
 
 use alloc::collections::VecDeque;
 use alloc::vec;
@@ -45,8 +46,8 @@ impl Queued {
 
 /// Messages of this node in sending order.
 ///
-/// Messages are packed as late as possible. One that is partially sent when the configuration changes is resent from the start,
-/// so that all members of the new configuration deliver it.
+/// Messages are packed as late as possible. One that is partially sent when the configuration
+/// changes is resent from the start, so that all members of the new configuration deliver it.
 #[doc(hidden)]
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
@@ -140,8 +141,8 @@ impl SendQueue {
         self.not_overtakable += usize::from(self.not_overtakable > 0);
     }
 
-    /// Moves the last message towards the front. It doesn't overtake a message that is partly sent, an earlier urgent message, or the
-    /// messages before [`SendQueue::forbid_overtaking`].
+    /// Moves the last message towards the front. It doesn't overtake a message that is partly sent,
+    /// an earlier urgent message, or the messages before [`SendQueue::forbid_overtaking`].
     pub(crate) fn expedite_last(&mut self) {
         let place = self.not_overtakable.max(usize::from(self.sent > 0));
         let last = self.messages.pop_back().expect("a message was just queued");
@@ -215,7 +216,8 @@ impl SendQueue {
         }
     }
 
-    /// Writes one packet with as many queued bytes as fit into `max`, and removes the messages that it completes.
+    /// Writes one packet with as many queued bytes as fit into `max`, and removes the messages that
+    /// it completes.
     fn pack(&mut self, w: &mut Writer, max: usize) {
         let continuation = if self.sent > 0 { self.fragment } else { 0 };
         let mut fragmented = 0;
@@ -242,7 +244,8 @@ impl SendQueue {
         }
     }
 
-    /// Sets the lengths of the next packet's pieces. Returns true if the last piece doesn't end its message.
+    /// Sets the lengths of the next packet's pieces. Returns true if the last piece doesn't end its
+    /// message.
     fn plan_pieces(&mut self, max: usize) -> bool {
         self.lengths.clear();
         let (mut space, mut sent) = (max, self.sent);
@@ -264,7 +267,8 @@ impl SendQueue {
         false
     }
 
-    /// Returns a packet that matches no fragment, so that all receivers discard their partial message from us.
+    /// Returns a packet that matches no fragment, so that all receivers discard their partial
+    /// message from us.
     fn discard_packet(&self) -> Packet {
         Packet {
             fragmented: 0,

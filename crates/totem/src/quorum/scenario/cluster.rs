@@ -1,7 +1,8 @@
 //! A cluster of votequorum services in virtual time.
 //!
-//! Ring changes follow a real synchronisation: all members announce themselves, receive all messages in the same order, and
-//! decide. Time passes only in [`Op::Wait`] and while waiting for a device.
+//! Ring changes follow a real synchronisation: all members announce themselves, receive all
+//! messages in the same order, and decide. Time passes only in [`Op::Wait`] and while waiting for a
+//! device.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -73,7 +74,8 @@ impl QuorumCluster {
         }
     }
 
-    /// Applies `op`. Returns the result code for the two calls that have one. Nodes that are not running are ignored.
+    /// Applies `op`. Returns the result code for the two calls that have one. Nodes that are not
+    /// running are ignored.
     pub fn apply(&mut self, op: &Op) -> Option<u32> {
         for host in self.hosts.values_mut() {
             host.callbacks.clear();
@@ -135,7 +137,8 @@ impl QuorumCluster {
         Some(answer)
     }
 
-    /// Changes the file of all nodes. These running nodes read it at the same moment; others do when they start.
+    /// Changes the file of all nodes. These running nodes read it at the same moment; others do
+    /// when they start.
     pub fn reload(&mut self, options: &Options, nodes: &[NodeId]) {
         self.options = options.clone();
         self.on_each(nodes, |host| {
@@ -157,7 +160,8 @@ impl QuorumCluster {
             callbacks: Vec::new(),
         };
         self.hosts.insert(node, host);
-        // In the recordings, the first announcement is delivered before the first ring synchronises.
+        // In the recordings, the first announcement is delivered before the first ring
+        // synchronises.
         self.settle();
         self.form_rings(&[None]);
         if let Some(host) = self.hosts.get_mut(&node) {
@@ -226,7 +230,8 @@ impl QuorumCluster {
             let mut sorted = members.clone();
             sorted.sort_unstable();
             let Some(rep) = sorted.first() else { continue };
-            // Rings need no sequence number here, and without one a history can return to an earlier state.
+            // Rings need no sequence number here, and without one a history can return to an
+            // earlier state.
             let ring = RingId::new(*rep, 0);
             let (now, device) = (self.now, self.options.device);
             self.on_each(&members, |host| {
@@ -244,7 +249,8 @@ impl QuorumCluster {
         }
     }
 
-    /// Advances every forming ring as far as possible. Returns true if some are waiting for a device.
+    /// Advances every forming ring as far as possible. Returns true if some are waiting for a
+    /// device.
     fn process(&mut self, forming: &mut Vec<Vec<NodeId>>) -> bool {
         let mut ready = Vec::new();
         forming.retain(|members| {
@@ -344,7 +350,8 @@ impl QuorumNode {
             .min()
     }
 
-    /// Polls as the device daemon for the node's current ring, and schedules the next poll after half the timeout.
+    /// Polls as the device daemon for the node's current ring, and schedules the next poll after
+    /// half the timeout.
     fn poll(&mut self, now: Instant, device: Option<DeviceOptions>) {
         if let Some(daemon) = &mut self.daemon {
             let timeout = device.unwrap_or_default().timeout();

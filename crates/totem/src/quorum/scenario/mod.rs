@@ -1,7 +1,8 @@
 //! Recorded histories of whole clusters, replayed against our own services.
 //!
-//! A [`Scenario`] has a configuration and steps, with the view of every running node after each step. A [`QuorumCluster`] runs the
-//! steps in virtual time, and [`Scenario::replay`] compares the results. Recordings of corosync 3.1.7 need options with
+//! A [`Scenario`] has a configuration and steps, with the view of every running node after each
+//! step. A [`QuorumCluster`] runs the steps in virtual time, and [`Scenario::replay`] compares the
+//! results. Recordings of corosync 3.1.7 need options with
 //! [`TwoNode::Corosync`](super::TwoNode::Corosync).
 
 mod cluster;
@@ -26,7 +27,8 @@ use crate::NodeId;
 pub struct Scenario {
     /// The corosync.conf of all nodes.
     pub options: Options,
-    /// The rule ([`Refusal::rule`](super::Refusal::rule)) that prevents all nodes from starting; there are no steps in that case.
+    /// The rule ([`Refusal::rule`](super::Refusal::rule)) that prevents all nodes from starting;
+    /// there are no steps in that case.
     pub startup_error_rule: Option<u8>,
     /// The steps, in order.
     pub steps: Vec<Step>,
@@ -37,8 +39,8 @@ pub struct Scenario {
 pub struct Step {
     /// The operation.
     pub op: Op,
-    /// The result of the call, 1 or an error [code](super::CallError::code). Only [`Op::SetExpected`] and [`Op::SetVotes`] have
-    /// one.
+    /// The result of the call, 1 or an error [code](super::CallError::code). Only
+    /// [`Op::SetExpected`] and [`Op::SetVotes`] have one.
     pub result: Option<u32>,
     /// The view of each running node after the step.
     pub views: BTreeMap<NodeId, View>,
@@ -124,7 +126,8 @@ pub struct Mismatch {
 }
 
 impl Scenario {
-    /// Replays the history and returns all differences. Calls `watch` with the cluster after each step.
+    /// Replays the history and returns all differences. Calls `watch` with the cluster after each
+    /// step.
     pub fn replay(
         &self,
         order: Order,

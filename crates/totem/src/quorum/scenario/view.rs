@@ -1,4 +1,5 @@
-//! The state of one node after a step of a replayed history, and its comparison with the state that real corosync had.
+//! The state of one node after a step of a replayed history, and its comparison with the state that
+//! real corosync had.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -39,7 +40,8 @@ pub struct View {
 }
 
 impl View {
-    /// Returns the fields in which `got` differs from this recording of `node`: name, recorded value, replayed value.
+    /// Returns the fields in which `got` differs from this recording of `node`: name, recorded
+    /// value, replayed value.
     pub(super) fn differences(
         &self,
         node: NodeId,

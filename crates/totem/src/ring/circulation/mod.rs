@@ -1,7 +1,8 @@
 //! What a node does with the regular token, in both the recovery and the operational phase.
 //!
-//! At each visit, the node accepts the token, resends the messages that other members have requested, sends its own messages as far as flow
-//! control allows, requests what it lacks, updates the token's `aru` ("all received up to") and forwards the token. On an idle ring, the
+//! At each visit, the node accepts the token, resends the messages that other members have
+//! requested, sends its own messages as far as flow control allows, requests what it lacks, updates
+//! the token's `aru` ("all received up to") and forwards the token. On an idle ring, the
 //! representative holds the token for a while.
 
 use alloc::vec::Vec;
@@ -44,15 +45,15 @@ pub(super) struct Circulation {
     last_aru: Seq,
     /// The token's `seq` at its previous visit.
     last_seq: Seq,
-    /// All members have the messages up to this sequence number, as two consecutive visits have shown. These messages can no longer be
-    /// requested.
+    /// All members have the messages up to this sequence number, as two consecutive visits have
+    /// shown. These messages can no longer be requested.
     pub(super) safe: Seq,
     /// This node's own `aru` at the previous visit.
     own_aru: Seq,
     /// Consecutive visits without new messages.
     seq_unchanged: u32,
-    /// The number of consecutive visits at which all members had all messages and none had anything to send; `None` on a ring without a
-    /// sender lease.
+    /// The number of consecutive visits at which all members had all messages and none had anything
+    /// to send; `None` on a ring without a sender lease.
     idle_visits: Option<u32>,
     /// The number of messages that this node may still send before the token's next visit.
     allowance_left: u32,
@@ -64,7 +65,8 @@ pub(super) struct Circulation {
     aru_counted: Instant,
     /// True if the representative is holding the token, as far as this node can tell.
     held: bool,
-    /// The longest recent rotation in which the token was held. It shrinks by a sixteenth with each further such rotation.
+    /// The longest recent rotation in which the token was held. It shrinks by a sixteenth with each
+    /// further such rotation.
     slowest_held_rotation: Duration,
     /// Until this time, a busy ring expects to lose its token, because it has lately done so.
     lossy_until: Instant,
@@ -116,8 +118,8 @@ impl Circulation {
         self.send(cx, &mut token);
     }
 
-    /// Lets the representative hold the token after only two idle rotations. This needs the sender lease, with which a node can send
-    /// without waiting for the token.
+    /// Lets the representative hold the token after only two idle rotations. This needs the sender
+    /// lease, with which a node can send without waiting for the token.
     pub(super) fn hold_early(&mut self) {
         self.idle_visits = Some(0);
     }
@@ -131,8 +133,8 @@ impl Circulation {
         token.ring_id == cx.ring_id && Seq(token.token_seq).follows(self.token_seq)
     }
 
-    /// Accepts the token if it is the next one, and updates the measurements. Returns the token's `aru` at its previous visit, or `None` if
-    /// the token has to be ignored.
+    /// Accepts the token if it is the next one, and updates the measurements. Returns the token's
+    /// `aru` at its previous visit, or `None` if the token has to be ignored.
     pub(super) fn accept(
         &mut self,
         cx: &mut Context,
@@ -161,7 +163,8 @@ impl Circulation {
         Some(core::mem::replace(&mut self.last_aru, Seq(token.aru)))
     }
 
-    /// Measures the bytes and the duration of the last rotation, and renews this node's byte budget.
+    /// Measures the bytes and the duration of the last rotation, and renews this node's byte
+    /// budget.
     fn note_load(&mut self, cx: &mut Context, token: &Token) {
         let carried = core::mem::take(&mut cx.bytes_since_visit);
         let is_empty = carried == 0 && Seq(token.seq) == self.last_seq;
@@ -172,8 +175,9 @@ impl Circulation {
         };
         if token.sender_lease.is_some() {
             let (length, rest) = (cx.now.since(self.accepted), self.hold_time(cx));
-            // The target is the queueing delay that messages may cause. It is short, since the leases of a fast ring last only a few hold
-            // times, and an uplink drops what would wait much longer. The base latency counts twice, as two rotations are judged together.
+            // The target is the queueing delay that messages may cause. It is short, since the
+            // leases of a fast ring last only a few hold times, and an uplink drops what would wait
+            // much longer. The base latency counts twice, as two rotations are judged together.
             // Otherwise a low estimate of the latency would keep the budget from growing.
             let target =
                 (cx.timing.token / 4).min(cx.timing.hold_time() + self.budget.base_latency() * 2);
@@ -191,12 +195,14 @@ impl Circulation {
             let hops = Seq(token.token_seq).ahead_of(cx.origin());
             self.budget.probe(hops / members);
         } else {
-            // There is no byte budget beside corosync, which would use up whatever this node leaves.
+            // There is no byte budget beside corosync, which would use up whatever this node
+            // leaves.
             self.budget = Budget::default();
         }
     }
 
-    /// Measures the rotation for the failure detector, and works out whether the representative will hold the token.
+    /// Measures the rotation for the failure detector, and works out whether the representative
+    /// will hold the token.
     fn note_rotation(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
         if self.token_seq != cx.origin().previous() {
@@ -210,7 +216,8 @@ impl Circulation {
         }
         cx.stats.mtt_rx_token.add_millis(silence);
         let idle = idle_after(cx);
-        // A ring without messages is invisible to other rings, so its representative announces it with merge detection frames.
+        // A ring without messages is invisible to other rings, so its representative announces it
+        // with merge detection frames.
         if Seq(token.seq) == self.last_seq {
             if is_rep(cx) && !cx.timers.is_set(Timer::Merge) {
                 cx.start(Timer::Merge, cx.timing.merge);
@@ -227,8 +234,8 @@ impl Circulation {
         let is_idle = self.seq_unchanged > 0 && token.aru == token.seq && token.backlog == 0;
         let count = |visits: u32| if is_idle { visits.saturating_add(1) } else { 0 };
         self.idle_visits = self.idle_visits.map(count);
-        // The representative waits for one more idle visit. Whatever another member sees at its visit, the representative sees at its own
-        // visit before or after.
+        // The representative waits for one more idle visit. Whatever another member sees at its
+        // visit, the representative sees at its own visit before or after.
         let rests_early = self.idle_visits > Some(u32::from(is_rep(cx)));
         self.held = rests_early || self.seq_unchanged >= idle && !wanted && !is_driven;
 
@@ -244,7 +251,8 @@ impl Circulation {
         self.seq_unchanged >= idle_after(cx)
     }
 
-    /// Returns true if the ring is idle, no slow rotation still lengthens a timeout, and it is known which hosts answer pings.
+    /// Returns true if the ring is idle, no slow rotation still lengthens a timeout, and it is
+    /// known which hosts answer pings.
     pub(super) fn is_settled(&self, cx: &Context) -> bool {
         (self.held || self.is_quiet(cx))
             && self.slowest_held_rotation <= self.hold_time(cx) * 5 / 4
@@ -262,8 +270,8 @@ impl Circulation {
 
     /// Returns the retransmission timeout for the token that was just forwarded or held.
     ///
-    /// After recent token losses, the timeout leaves out the hold time. Otherwise each loss would cost a full hold time, and a few losses
-    /// in one rotation would look like a failed node.
+    /// After recent token losses, the timeout leaves out the hold time. Otherwise each loss would
+    /// cost a full hold time, and a few losses in one rotation would look like a failed node.
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
         // On a busy ring, each lost token would cost the time of many rotations.
@@ -277,8 +285,9 @@ impl Circulation {
         after.min(cx.timing.token_retransmit)
     }
 
-    /// Does the work of one visit: answers retransmission requests, sends queued messages and requests missing messages. Returns how many
-    /// of the messages just sent the token may overtake.
+    /// Does the work of one visit: answers retransmission requests, sends queued messages and
+    /// requests missing messages. Returns how many of the messages just sent the token may
+    /// overtake.
     pub(super) fn exchange(
         &mut self,
         cx: &mut Context,
@@ -292,7 +301,8 @@ impl Circulation {
         if self.empty_visits >= idle_after(cx) {
             self.flow.correct_stale_count(&cx.timing, token);
         }
-        // Once all members have a message, no member keeps it. A request for it would stay in the token for ever.
+        // Once all members have a message, no member keeps it. A request for it would stay in the
+        // token for ever.
         token.rtr.retain(|it| Seq(it.seq).follows(window.freed()));
         sort_requests(token, window);
         let has_overflowed = self.flow.shows_overflow(&cx.timing, token);
@@ -306,10 +316,12 @@ impl Circulation {
         let others = cx.timing.window_size.max(cx.timing.burst_max);
         let reserve = allowed.saturating_add(others).min(WINDOW_MAX);
         if encapsulated == ENCAPSULATED {
-            // Recovery frees nothing, so with a reserve the last messages of a full old window would never be sent.
+            // Recovery frees nothing, so with a reserve the last messages of a full old window
+            // would never be sent.
             let used = Seq(token.seq).ahead_of(window.freed());
             allowed = allowed.min((WINDOW_MAX - 1).saturating_sub(used));
-            // The oldest message is still missing somewhere, and more messages would overrun the receive window.
+            // The oldest message is still missing somewhere, and more messages would overrun the
+            // receive window.
         } else if Seq(token.seq).follows(window.freed().plus(WINDOW_MAX - reserve)) {
             allowed = 0;
         }
@@ -325,7 +337,8 @@ impl Circulation {
             .account(&cx.timing, token, answered + sent, waiting);
         let used_all = sent > 0 && sent == allowed;
         self.flow.adapt(&cx.timing, has_overflowed, used_all);
-        // The token only overtakes messages after a full burst. With less to send, an earlier token only means more visits.
+        // The token only overtakes messages after a full burst. With less to send, an earlier token
+        // only means more visits.
         if used_all && sent >= cx.timing.max_messages {
             sent / 2
         } else {
@@ -333,7 +346,8 @@ impl Circulation {
         }
     }
 
-    /// Returns false if earlier retransmissions are probably still on their way. More of them would only lengthen their queue.
+    /// Returns false if earlier retransmissions are probably still on their way. More of them would
+    /// only lengthen their queue.
     fn may_resend(&self, cx: &Context) -> bool {
         let is_due = self.aru_unchanged
             <= cx
@@ -346,8 +360,9 @@ impl Circulation {
 
     /// Resends up to `allowed` of the requested messages that this node has. Returns their number.
     ///
-    /// If this node answered the same request at the previous visit, its answer didn't arrive. The request then stays in the token, since
-    /// the next node may have a working path to the requester.
+    /// If this node answered the same request at the previous visit, its answer didn't arrive. The
+    /// request then stays in the token, since the next node may have a working path to the
+    /// requester.
     fn answer_requests(
         &mut self,
         cx: &mut Context,
@@ -383,7 +398,8 @@ impl Circulation {
         cx.bytes_since_visit = cx.bytes_since_visit.saturating_add(datagram.len());
     }
 
-    /// Sends up to `max` new messages after `seq`, as far as flow control allows. Returns their number.
+    /// Sends up to `max` new messages after `seq`, as far as flow control allows. Returns their
+    /// number.
     pub(super) fn send_messages(
         &mut self,
         cx: &mut Context,
@@ -428,7 +444,8 @@ impl Circulation {
         self.flow.do_others_wait(token)
     }
 
-    /// Updates the token's `aru` ("all received up to") with this node's own. Fails if this node has lacked a message for too long.
+    /// Updates the token's `aru` ("all received up to") with this node's own. Fails if this node
+    /// has lacked a message for too long.
     pub(super) fn lower_aru(
         &mut self,
         cx: &mut Context,
@@ -443,7 +460,8 @@ impl Circulation {
             // Retransmissions are getting through, so the token must not be held between them.
             self.wake(cx);
         }
-        // Totem's rule: any node may lower `aru`, but only the node that has lowered it may raise it again.
+        // Totem's rule: any node may lower `aru`, but only the node that has lowered it may raise
+        // it again.
         if Seq(token.aru).follows(aru) || token.aru_addr == cx.me || token.aru_addr == NodeId(0) {
             token.aru = aru.0;
             token.aru_addr = if aru == Seq(token.seq) {
@@ -455,8 +473,8 @@ impl Circulation {
         if Seq(token.aru) != aru_before || token.aru_addr == NodeId(0) {
             (self.aru_unchanged, self.aru_since) = (0, cx.now);
         } else if !self.held || cx.now >= self.aru_counted + cx.timing.hold {
-            // We hold the token more briefly than corosync does. Idle visits are only counted at corosync's rate, so that we don't give up
-            // sooner.
+            // We hold the token more briefly than corosync does. Idle visits are only counted at
+            // corosync's rate, so that we don't give up sooner.
             (self.aru_unchanged, self.aru_counted) = (self.aru_unchanged + 1, cx.now);
         }
         if token.aru_addr == cx.me && self.has_missed_for_too_long(cx) {
@@ -480,7 +498,8 @@ impl Circulation {
     pub(super) fn forward(&mut self, cx: &mut Context, mut token: Token) {
         token.token_seq = token.token_seq.wrapping_add(1);
         self.hop.since = cx.now;
-        // The token timeout starts after the hold time, so that holding doesn't shorten the pause that a process may make.
+        // The token timeout starts after the hold time, so that holding doesn't shorten the pause
+        // that a process may make.
         let rest = self.hold_time(cx);
         cx.await_token(rest);
         cx.observe(Observation::TokenForwarded(rest));
@@ -490,8 +509,8 @@ impl Circulation {
             cx.start(Timer::TokenRetransmit, self.retransmit_after(cx));
             let rest = cx.hold_time();
             cx.start(Timer::Hold, rest);
-            // Send a merge announcement that is due soon together with the token, so that this node and its successor wake up
-            // only once.
+            // Send a merge announcement that is due soon together with the token, so that this node
+            // and its successor wake up only once.
             cx.timers
                 .align(Timer::Merge, cx.now + rest, cx.timing.merge / 3);
         } else {
@@ -515,8 +534,9 @@ impl Circulation {
 
     /// Resends a token that was lost or not forwarded in time.
     ///
-    /// Retransmission requests make a token up to ten times as long, and a path that delays messages may delay any long datagram. So among
-    /// ringwright's nodes, the copy only keeps the oldest requests. A node that still lacks other messages requests them again.
+    /// Retransmission requests make a token up to ten times as long, and a path that delays
+    /// messages may delay any long datagram. So among ringwright's nodes, the copy only keeps the
+    /// oldest requests. A node that still lacks other messages requests them again.
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
         if let Ok(Frame::Token(mut token)) = Frame::decode(&self.hop.last_token)
             && token.sender_lease.is_some()
@@ -555,7 +575,8 @@ impl Circulation {
         core::mem::take(&mut self.held)
     }
 
-    /// Handles another node's wish to send: the ring is no longer idle, and the representative releases the token.
+    /// Handles another node's wish to send: the ring is no longer idle, and the representative
+    /// releases the token.
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context) {
         self.seq_unchanged = 0;
         self.idle_visits = self.idle_visits.and(Some(0));
@@ -571,8 +592,8 @@ fn is_rep(cx: &Context) -> bool {
     cx.ring_id.rep == cx.me
 }
 
-/// Returns the visits without new messages after which the token is held; one more for the representative, which starts each
-/// rotation.
+/// Returns the visits without new messages after which the token is held; one more for the
+/// representative, which starts each rotation.
 fn idle_after(cx: &Context) -> u32 {
     cx.timing.seqno_unchanged_const + u32::from(is_rep(cx))
 }
@@ -587,9 +608,9 @@ fn start_heartbeat(cx: &mut Context) {
     }
 }
 
-/// Sorts the retransmission requests with the oldest first, and drops the requests that don't fit into the token. Delivery waits for the
-/// oldest message, and a full queue drops the end of a burst of answers. Beside corosync, requests stay in the order in which they were
-/// made.
+/// Sorts the retransmission requests with the oldest first, and drops the requests that don't fit
+/// into the token. Delivery waits for the oldest message, and a full queue drops the end of a burst
+/// of answers. Beside corosync, requests stay in the order in which they were made.
 fn sort_requests(token: &mut Token, window: &Window) {
     if token.sender_lease.is_some() {
         token
@@ -599,7 +620,8 @@ fn sort_requests(token: &mut Token, window: &Window) {
     }
 }
 
-/// Adds requests to the token for the messages that this node has been missing for `miss_count_const` visits.
+/// Adds requests to the token for the messages that this node has been missing for
+/// `miss_count_const` visits.
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
     let capacity = RTR_MAX.saturating_sub(token.sender_lease.map_or(token.rtr.len(), |_| 0));
     let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);

@@ -8,8 +8,8 @@ use super::*;
 use crate::timing::{Timing, TimingKeys};
 use crate::wire::NORMAL;
 
-/// Returns after how many seconds a node gives up on a missing message, if the token arrives every `rotation` ms. With `is_busy`, further
-/// messages keep arriving meanwhile.
+/// Returns after how many seconds a node gives up on a missing message, if the token arrives every
+/// `rotation` ms. With `is_busy`, further messages keep arriving meanwhile.
 fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]).with_timing(timing);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);
@@ -32,7 +32,8 @@ fn gives_up_after(timing: Timing, rotation: u64, is_busy: bool) -> u64 {
     cx.now.since(Instant::ZERO).as_secs()
 }
 
-/// Returns a token after 100 visits, each of which follows a request for the sender lease and `carried` bytes of retransmissions.
+/// Returns a token after 100 visits, each of which follows a request for the sender lease and
+/// `carried` bytes of retransmissions.
 fn after_visits(mut token: Token, carried: usize) -> Token {
     let config = RingConfig::new(NodeId(1), vec![NodeId(1), NodeId(2)]);
     let mut cx = Context::new(config, 0, 0, Instant::ZERO);

@@ -1,8 +1,8 @@
 //! Limits the bytes of a rotation, so that the token doesn't wait long behind them.
 //!
-//! Totem counts packets, but over knet one may have 64 KiB. On a narrow link a burst then outlasts a lease, and a backlog outlasts the
-//! token's timeout, again in each recovery. The remedy is that of the timed token (Grow, 1982): a member only sends as much as the token
-//! is early.
+//! Totem counts packets, but over knet one may have 64 KiB. On a narrow link a burst then outlasts
+//! a lease, and a backlog outlasts the token's timeout, again in each recovery. The remedy is that
+//! of the timed token (Grow, 1982): a member only sends as much as the token is early.
 
 use core::time::Duration;
 
@@ -12,11 +12,12 @@ use crate::tuning::{BYTE_TIME_MAX, PROBE_AFTER, PROBE_PERIOD, ROTATION_BYTES_MIN
 /// A measured load is extrapolated by at most this factor.
 const EXTRAPOLATION_MAX: usize = 4;
 
-/// A rotation must carry at least this many bytes to measure the bandwidth. The duration of a lighter rotation is mostly latency.
+/// A rotation must carry at least this many bytes to measure the bandwidth. The duration of a
+/// lighter rotation is mostly latency.
 const BUSY_MIN: usize = ROTATION_BYTES_MIN / 2;
 
-/// The number of rotations in which the members send nothing, to measure the base latency again. Each member then sees three empty
-/// rotations, which replace its `light` and `previous`.
+/// The number of rotations in which the members send nothing, to measure the base latency again.
+/// Each member then sees three empty rotations, which replace its `light` and `previous`.
 const PROBE_LENGTH: u32 = 4;
 
 /// The load and the time between two visits of the token.
@@ -35,10 +36,11 @@ pub(in crate::ring) struct Rotation {
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(in crate::ring) struct Budget {
-    /// The durations of the last two rotations in which the token wasn't held, less the time that their messages took.
+    /// The durations of the last two rotations in which the token wasn't held, less the time that
+    /// their messages took.
     unloaded_rotations: [Duration; 2],
-    /// The last rotation. Messages that were sent between visits may only delay the following rotation, so two rotations are judged
-    /// together.
+    /// The last rotation. Messages that were sent between visits may only delay the following
+    /// rotation, so two rotations are judged together.
     previous: Rotation,
     /// Bytes that a rotation can carry.
     capacity: usize,
@@ -58,7 +60,8 @@ impl Budget {
         self.unloaded_rotations[0].min(self.unloaded_rotations[1])
     }
 
-    /// Computes this node's budget at the start of a visit. Messages should lengthen a rotation by no more than `target`.
+    /// Computes this node's budget at the start of a visit. Messages should lengthen a rotation by
+    /// no more than `target`.
     pub(in crate::ring) fn renew(&mut self, rotation: Rotation, target: Duration, members: usize) {
         let Rotation {
             carried,
@@ -95,15 +98,15 @@ impl Budget {
         };
         let capacity = self.capacity.max(ROTATION_BYTES_MIN);
         let left = capacity.saturating_sub(carried);
-        // A node that comes short twice in a row takes an equal share anyway. Members with a higher estimate of the capacity would
-        // otherwise starve it.
+        // A node that comes short twice in a row takes an equal share anyway. Members with a higher
+        // estimate of the capacity would otherwise starve it.
         let share = capacity / members.max(1);
         let was_short = core::mem::replace(&mut self.is_short, left < share);
         self.left = Some(if was_short { left.max(share) } else { left });
     }
 
-    /// Sends nothing at this visit if the base latency has to be measured again. All members count the same `rotation`, so they pause
-    /// together.
+    /// Sends nothing at this visit if the base latency has to be measured again. All members count
+    /// the same `rotation`, so they pause together.
     pub(in crate::ring) fn probe(&mut self, rotation: u32) {
         if self.slow_light_rotations >= PROBE_AFTER && rotation.is_multiple_of(PROBE_PERIOD) {
             self.probing = PROBE_LENGTH;
@@ -115,7 +118,8 @@ impl Budget {
 
     /// Updates the base latency from a rotation that carried `bytes`.
     fn note_base_latency(&mut self, mut length: Duration, bytes: usize) {
-        // Of a busy rotation, only the part that the narrowest link can't explain counts as latency.
+        // Of a busy rotation, only the part that the narrowest link can't explain counts as
+        // latency.
         if bytes >= BUSY_MIN {
             let queued_max = BYTE_TIME_MAX * u32::try_from(bytes).unwrap_or(u32::MAX);
             length = self

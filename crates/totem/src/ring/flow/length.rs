@@ -1,13 +1,15 @@
 //! Limits the length of packets to what the network's queues have been seen to hold.
 //!
-//! Over knet a packet may have 64 KiB, and its IP fragments leave in one burst. A shorter queue drops the end of every copy, and the token
-//! behind it. A packet can't be split once it has its sequence number. So a new packet is at most half as long as a burst that has reached
-//! all members.
+//! Over knet a packet may have 64 KiB, and its IP fragments leave in one burst. A shorter queue
+//! drops the end of every copy, and the token behind it. A packet can't be split once it has its
+//! sequence number. So a new packet is at most half as long as a burst that has reached all
+//! members.
 
 use crate::ring::seq::Seq;
 use crate::tuning::{GROWTH_DIVISOR, LOSSES_IN_A_ROW, VISITS_TO_CONFIRM, VISITS_TO_REPAIR};
 
-/// Packets are never limited to fewer bytes than this. With all headers and the longest hash, such a packet fits into one Ethernet frame.
+/// Packets are never limited to fewer bytes than this. With all headers and the longest hash, such
+/// a packet fits into one Ethernet frame.
 pub(super) const PACKET_MIN: usize = 1250;
 
 /// The initial limit, in bytes. Any queue is expected to hold a jumbo frame.
@@ -33,7 +35,8 @@ pub(in crate::ring) struct PacketLength {
     max: usize,
     /// The number of consecutive observed bursts that lost a packet; `None` if none ever has.
     losses: Option<u8>,
-    /// The burst whose fate is being observed. There is only one at a time, so that one overflow lowers the limit only once.
+    /// The burst whose fate is being observed. There is only one at a time, so that one overflow
+    /// lowers the limit only once.
     watched: Option<Burst>,
 }
 
@@ -64,11 +67,11 @@ impl PacketLength {
         }
     }
 
-    /// Adapts the limit at a visit of the token. All members are known to have the packets up to `safe`, and a visit may always send
-    /// `count` packets.
+    /// Adapts the limit at a visit of the token. All members are known to have the packets up to
+    /// `safe`, and a visit may always send `count` packets.
     ///
-    /// Packets only grow beyond 9,000 bytes if all members run ringwright. Only then can a receiver combine fragments from several copies
-    /// of a long packet, should a queue shrink.
+    /// Packets only grow beyond 9,000 bytes if all members run ringwright. Only then can a receiver
+    /// combine fragments from several copies of a long packet, should a queue shrink.
     pub(in crate::ring) fn on_visit(&mut self, safe: Seq, count: u32, uses_extensions: bool) {
         let Some(burst) = &mut self.watched else {
             return;

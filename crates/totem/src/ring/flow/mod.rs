@@ -1,8 +1,8 @@
 //! Totem's flow control, which limits how many packets a node sends at one visit of the token.
 //!
-//! The token carries the number of packets sent in the last rotation (`fcc`) and the number that are queued (`backlog`). Each node takes
-//! its share of the window from these. The submodules add two limits that corosync lacks: on the bytes of a rotation, and on the length of
-//! a packet.
+//! The token carries the number of packets sent in the last rotation (`fcc`) and the number that
+//! are queued (`backlog`). Each node takes its share of the window from these. The submodules add
+//! two limits that corosync lacks: on the bytes of a rotation, and on the length of a packet.
 
 mod budget;
 mod length;
@@ -16,7 +16,8 @@ use crate::wire::{RTR_MAX, RetransmitRequest, Token};
 /// A burst has overflowed a queue if more than this fraction of its packets is requested again.
 const OVERFLOW_DIVISOR: usize = 3;
 
-/// This node's contribution to the token's counters at the last visit, and how much it may send at the next.
+/// This node's contribution to the token's counters at the last visit, and how much it may send at
+/// the next.
 #[derive(Clone, Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Flow {
@@ -24,14 +25,16 @@ pub(super) struct Flow {
     sent: u32,
     /// Packets queued at the previous visit.
     backlog: u32,
-    /// The number of packets that one visit may send. Values below `max_messages` count as `max_messages`.
+    /// The number of packets that one visit may send. Values below `max_messages` count as
+    /// `max_messages`.
     burst: u32,
     /// The size of the last burst that caused losses, in packets; 0 if none has.
     ceiling: u32,
 }
 
 impl Flow {
-    /// Returns how many packets may be sent now, including retransmissions, if `waiting` packets are queued.
+    /// Returns how many packets may be sent now, including retransmissions, if `waiting` packets
+    /// are queued.
     pub(super) fn allowance(&self, timing: &Timing, token: &Token, waiting: u32) -> u32 {
         let burst = self.burst.max(timing.max_messages);
         let window = timing.window_size.max(burst);
@@ -55,8 +58,8 @@ impl Flow {
         token.backlog != self.backlog
     }
 
-    /// Corrects a token that claims a full window after many visits without messages. It would block all sending for the life of
-    /// the ring.
+    /// Corrects a token that claims a full window after many visits without messages. It would
+    /// block all sending for the life of the ring.
     pub(super) fn correct_stale_count(&self, timing: &Timing, token: &mut Token) {
         if token.fcc >= timing.window_size {
             token.fcc = self.sent;
@@ -65,10 +68,12 @@ impl Flow {
 
     /// Replaces the previous visit's figures in the token with this visit's.
     ///
-    /// A burst is announced as `max_messages`. Otherwise, corosync would leave the whole window to this node.
+    /// A burst is announced as `max_messages`. Otherwise, corosync would leave the whole window to
+    /// this node.
     pub(super) fn account(&mut self, timing: &Timing, token: &mut Token, sent: u32, waiting: u32) {
         let sent = sent.min(timing.max_messages);
-        // The subtraction saturates because a corrected token lacks our share of the previous visit.
+        // The subtraction saturates because a corrected token lacks our share of the previous
+        // visit.
         token.fcc = token.fcc.saturating_sub(self.sent).saturating_add(sent);
         token.backlog = token
             .backlog

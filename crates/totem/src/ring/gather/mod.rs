@@ -1,7 +1,8 @@
 //! The gather phase, in which the nodes agree on the members of the next ring.
 //!
-//! Each node multicasts JOINs with its join list and its failed list, and merges the join lists that it receives. The failure detector
-//! fills the failed list. Once all candidates have sent equal lists, the candidate with the lowest id starts the commit phase.
+//! Each node multicasts JOINs with its join list and its failed list, and merges the join lists
+//! that it receives. The failure detector fills the failed list. Once all candidates have sent
+//! equal lists, the candidate with the lowest id starts the commit phase.
 
 use core::time::Duration;
 
@@ -18,7 +19,8 @@ use crate::wire::{self, CommitEntry, Header, Join};
 /// The resolution of corosync's timers on a kernel with 250 ticks a second.
 const COROSYNC_TIMER_TICK: Duration = Duration::from_millis(4);
 
-/// The gather phase has no state of its own. Its lists outlast it, and the detector knows which candidates agree.
+/// The gather phase has no state of its own. Its lists outlast it, and the detector knows which
+/// candidates agree.
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Gather;
@@ -90,7 +92,8 @@ impl Gather {
         if !is_agreed || !cx.preallocate(cx.ring_seq_high + 4) {
             return None;
         }
-        // A node that has declared itself failed forms a ring of its own, and merges with the other nodes later.
+        // A node that has declared itself failed forms a ring of its own, and merges with the other
+        // nodes later.
         if cx.failed_to_receive {
             cx.failed_to_receive = false;
             cx.lists.reset(&[cx.me]);
@@ -111,7 +114,8 @@ impl Gather {
     }
 }
 
-/// Merges a JOIN's join list into ours, and lets the detector judge its failed list. Returns the reason if our lists have changed.
+/// Merges a JOIN's join list into ours, and lets the detector judge its failed list. Returns the
+/// reason if our lists have changed.
 pub(super) fn merge_join(cx: &mut Context, join: &Join) -> Option<GatherReason> {
     let mut has_grown = false;
     for &node in &join.proc_list {

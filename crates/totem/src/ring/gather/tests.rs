@@ -53,7 +53,8 @@ impl Node {
         }
     }
 
-    /// Repeats JOINs with these lists for `millis`. Returns the members of the ring that the node proposes, if any.
+    /// Repeats JOINs with these lists for `millis`. Returns the members of the ring that the node
+    /// proposes, if any.
     fn hears(&mut self, millis: u64, says: &[(u32, Vec<NodeId>)]) -> Option<Vec<NodeId>> {
         let until = self.now + Duration::from_millis(millis);
         while self.now < until {

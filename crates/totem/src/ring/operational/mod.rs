@@ -1,7 +1,8 @@
 //! The operational phase, in which an installed ring orders and delivers messages.
 //!
-//! The handling of the token is in `circulation`, which recovery uses too. This module adds the installation of the ring, delivery, and the
-//! sender lease. The phase ends when the token is lost or another node wants to join.
+//! The handling of the token is in `circulation`, which recovery uses too. This module adds the
+//! installation of the ring, delivery, and the sender lease. The phase ends when the token is lost
+//! or another node wants to join.
 
 mod sender_lease;
 
@@ -38,8 +39,9 @@ pub(super) struct Operational {
 }
 
 impl Operational {
-    /// Installs the new ring. As extended virtual synchrony requires, this delivers the old ring's messages up to the first gap, the
-    /// transitional configuration, the remaining old messages, and then the regular configuration.
+    /// Installs the new ring. As extended virtual synchrony requires, this delivers the old ring's
+    /// messages up to the first gap, the transitional configuration, the remaining old messages,
+    /// and then the regular configuration.
     pub(super) fn install(
         cx: &mut Context,
         recovery: &mut Recovery,
@@ -104,7 +106,8 @@ impl Operational {
         }
     }
 
-    /// Handles a token from the network. A node that has the sender lease may delay the token briefly.
+    /// Handles a token from the network. A node that has the sender lease may delay the token
+    /// briefly.
     pub(super) fn on_token(
         &mut self,
         cx: &mut Context,
@@ -183,8 +186,8 @@ impl Operational {
         self.take_token(cx, token, source)
     }
 
-    /// Sends a merge detection frame if this node is the representative. A ring of ringwright nodes that has the whole nodelist sends none,
-    /// as there can be no other ring.
+    /// Sends a merge detection frame if this node is the representative. A ring of ringwright nodes
+    /// that has the whole nodelist sends none, as there can be no other ring.
     fn send_merge_detect(&self, cx: &mut Context) {
         let is_complete = self.sender_lease.is_some() && cx.installed.members == cx.nodes;
         if cx.ring_id.rep == cx.me && !is_complete {
@@ -200,7 +203,8 @@ impl Operational {
         }
     }
 
-    /// Does the work of a visit, forwards the token, and delivers the messages that are now in order.
+    /// Does the work of a visit, forwards the token, and delivers the messages that are now in
+    /// order.
     fn take_token(
         &mut self,
         cx: &mut Context,
@@ -222,8 +226,9 @@ impl Operational {
         }
     }
 
-    /// Returns true if a node outside the ring has to wait until all members have installed this ring. Members that haven't would enter the
-    /// next ring from a different old ring than the rest, and each side would report the other side as lost.
+    /// Returns true if a node outside the ring has to wait until all members have installed this
+    /// ring. Members that haven't would enter the next ring from a different old ring than the
+    /// rest, and each side would report the other side as lost.
     pub(super) fn postpones_merge(&mut self, cx: &Context, node: NodeId) -> bool {
         let waits = self.visits_left > 0 && !cx.is_member(node);
         if waits {
@@ -257,8 +262,8 @@ impl Operational {
         Some(Phase::Gather(Gather::enter(cx, reason)))
     }
 
-    /// Handles one visit of the token, except for forwarding it. Returns `None` if the token is ignored, and otherwise how many messages
-    /// the token may overtake.
+    /// Handles one visit of the token, except for forwarding it. Returns `None` if the token is
+    /// ignored, and otherwise how many messages the token may overtake.
     fn visit(
         &mut self,
         cx: &mut Context,
@@ -279,7 +284,8 @@ impl Operational {
         Some(lowered.map(|()| behind))
     }
 
-    /// Sends and requests messages at a visit. While another node has the sender lease, this node sends no new messages.
+    /// Sends and requests messages at a visit. While another node has the sender lease, this node
+    /// sends no new messages.
     fn exchange(
         &mut self,
         cx: &mut Context,
@@ -298,8 +304,8 @@ impl Operational {
         } else {
             circulation.exchange(cx, token, window, &mut MutedSource(source), NORMAL)
         };
-        // The representative takes the sender lease while it holds the token. A lease that stayed with a held token couldn't be requested
-        // by anybody.
+        // The representative takes the sender lease while it holds the token. A lease that stayed
+        // with a held token couldn't be requested by anybody.
         let rests = cx.ring_id.rep == cx.me && circulation.is_held();
         let wants = self.visits_left == 0 && (token.seq != before || rests);
         let has_more = source.next_packet_max().is_some();
@@ -328,7 +334,8 @@ fn deliver_stored(cx: &mut Context, stored: &StoredMessage) {
     }
 }
 
-/// Delivers the remaining old messages from members of the transitional configuration. Gaps can no longer be filled.
+/// Delivers the remaining old messages from members of the transitional configuration. Gaps can no
+/// longer be filled.
 fn deliver_past_gaps(cx: &mut Context, transitional: &[NodeId]) {
     let rest: Vec<(Seq, StoredMessage)> = cx
         .installed
@@ -344,7 +351,8 @@ fn deliver_past_gaps(cx: &mut Context, transitional: &[NodeId]) {
     }
 }
 
-/// Declares this node failed, since it permanently lacks messages, so that the other members continue without it.
+/// Declares this node failed, since it permanently lacks messages, so that the other members
+/// continue without it.
 pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
     cx.event(Event::FailedToReceive);
     cx.failed_to_receive = true;
@@ -352,7 +360,8 @@ pub(super) fn fail_to_receive(cx: &mut Context) -> Phase {
     Phase::Gather(Gather::enter(cx, GatherReason::FailedToReceive))
 }
 
-/// The send queue of a node that has the token but not the sender lease. It reports its backlog, but yields no packets.
+/// The send queue of a node that has the token but not the sender lease. It reports its backlog,
+/// but yields no packets.
 struct MutedSource<'a>(&'a dyn Source);
 
 impl Source for MutedSource<'_> {

@@ -1,12 +1,14 @@
-//! The sender lease: the right to send new messages. In Totem, this right travels with the token. Among ringwright's nodes it stays with a
-//! lone sender, and goes directly to a node that requests it, which saves the wait for the token.
+//! The sender lease: the right to send new messages. In Totem, this right travels with the token.
+//! Among ringwright's nodes it stays with a lone sender, and goes directly to a node that requests
+//! it, which saves the wait for the token.
 //!
-//! The token still visits every member in turn, so retransmission, flow control, failure detection and the evidence for address leases work
-//! as before. The token also carries the latest [`wire::SenderLease`] that it has seen, which makes up for a lost grant.
+//! The token still visits every member in turn, so retransmission, flow control, failure detection
+//! and the evidence for address leases work as before. The token also carries the latest
+//! [`wire::SenderLease`] that it has seen, which makes up for a lost grant.
 //!
-//! **There is one holder.** Each change of the holder has a serial number. Only the holder of one number creates the next number, and it
-//! sends nothing afterwards. A holder only returns the lease to the token while it has the token. So no two messages get the same sequence
-//! number.
+//! **There is one holder.** Each change of the holder has a serial number. Only the holder of one
+//! number creates the next number, and it sends nothing afterwards. A holder only returns the lease
+//! to the token while it has the token. So no two messages get the same sequence number.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -24,14 +26,16 @@ use crate::{Instant, NodeId};
 /// The `holder` of a lease that travels with the token, as in plain Totem.
 const TOKEN: NodeId = NodeId(0);
 
-/// A node doesn't request the lease if this many other nodes already have. With several senders, the lease returns to the token anyway.
+/// A node doesn't request the lease if this many other nodes already have. With several senders,
+/// the lease returns to the token anyway.
 const REQUESTERS_MAX: usize = 2;
 
-/// The most messages that may be sent between visits before all members have them. The token's `seq` lags behind these messages, so they
-/// must stay far from the end of the receive window.
+/// The most messages that may be sent between visits before all members have them. The token's
+/// `seq` lags behind these messages, so they must stay far from the end of the receive window.
 const UNCONFIRMED_MAX: u32 = WINDOW_MAX / 4;
 
-/// One member's view of the sender lease. The view may be outdated, unless the member is the holder.
+/// One member's view of the sender lease. The view may be outdated, unless the member is the
+/// holder.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct SenderLeaseState {
@@ -45,7 +49,8 @@ pub(super) struct SenderLeaseState {
     last_sent: Option<Instant>,
     /// The number of consecutive visits at which no other member had anything to send.
     uncontended_visits: u32,
-    /// The members that have requested the lease since the last visit, and have not sent anything yet.
+    /// The members that have requested the lease since the last visit, and have not sent anything
+    /// yet.
     requesters: BTreeSet<NodeId>,
     /// True if this node has requested the lease and waits for the grant.
     has_asked: bool,
@@ -85,7 +90,8 @@ impl SenderLeaseState {
         Seq(lease.serial).follows(Seq(self.known.serial))
     }
 
-    /// Handles the arrival of the next token. Returns the token, or `None` if this node delays it to send more messages first.
+    /// Handles the arrival of the next token. Returns the token, or `None` if this node delays it
+    /// to send more messages first.
     pub(super) fn on_arrival(
         &mut self,
         cx: &mut Context,
@@ -131,8 +137,9 @@ impl SenderLeaseState {
         self.requesters.clear();
     }
 
-    /// Decides who has the lease after this visit. This node keeps it, or takes it if `wants` is true, as long as it is the only sender and
-    /// its queue is empty (`has_more` is false). Otherwise the lease travels with the token.
+    /// Decides who has the lease after this visit. This node keeps it, or takes it if `wants` is
+    /// true, as long as it is the only sender and its queue is empty (`has_more` is false).
+    /// Otherwise the lease travels with the token.
     pub(super) fn end_visit(
         &mut self,
         cx: &mut Context,
@@ -165,8 +172,9 @@ impl SenderLeaseState {
         token.sender_lease = Some(self.known);
     }
 
-    /// Handles a new message in this node's queue. The holder sends it at the next timeout, so that all messages until then share packets.
-    /// Any other node requests the lease, unless a moving token will bring it.
+    /// Handles a new message in this node's queue. The holder sends it at the next timeout, so that
+    /// all messages until then share packets. Any other node requests the lease, unless a moving
+    /// token will bring it.
     pub(super) fn wake(&mut self, cx: &mut Context, circulation: &mut Circulation) {
         if self.is_ours(cx) {
             cx.start(Timer::SenderLease, Duration::ZERO);
@@ -211,7 +219,8 @@ impl SenderLeaseState {
         self.requesters.remove(&from);
     }
 
-    /// As the holder, sends what flow control still allows, and then grants the lease to the next member that has requested it.
+    /// As the holder, sends what flow control still allows, and then grants the lease to the next
+    /// member that has requested it.
     pub(super) fn send_between_visits(
         &mut self,
         cx: &mut Context,
@@ -222,8 +231,9 @@ impl SenderLeaseState {
             return;
         }
         if source.next_packet_max().is_some() {
-            // A holder that has heard nothing for two rotations may be cut off. It must not deliver its own messages then, since clients
-            // take that as a sign that the members have them. So it grants the lease to its successor and requests it again.
+            // A holder that has heard nothing for two rotations may be cut off. It must not deliver
+            // its own messages then, since clients take that as a sign that the members have them.
+            // So it grants the lease to its successor and requests it again.
             if cx.now > self.heard + SCHEDULING_DELAY + cx.detector.latency.delay(cx.now) * 2 {
                 let successor = circulation.successor();
                 self.hand_over(cx, successor);
@@ -232,7 +242,8 @@ impl SenderLeaseState {
             }
             self.send(cx, circulation, source);
         }
-        // If the token has shown that another member has a backlog, the lease stays here until the token collects it.
+        // If the token has shown that another member has a backlog, the lease stays here until the
+        // token collects it.
         if source.next_packet_max().is_none() && self.uncontended_visits > 0 {
             let next = self
                 .requesters
@@ -252,7 +263,8 @@ impl SenderLeaseState {
         cx.installed.window = window;
         self.last_sent = Some(cx.now);
         if circulation.take_held() {
-            // The token has to move again, because only the token can show that a member has missed the last message.
+            // The token has to move again, because only the token can show that a member has missed
+            // the last message.
             cx.send_hold_cancel(Target::Node(cx.ring_id.rep), Extension::None);
         }
     }

@@ -1,9 +1,9 @@
 //! Plausibility checks for ring sequences from other nodes.
 //!
-//! A new ring's sequence is four more than the highest known to any member, so a false one would persist for the lifetime of the
-//! cluster. An honest peer may be far ahead too, if this node was away or is new, or if the peer brings the state of another
-//! cluster. But it repeats its JOIN and is not on a ring with us, while a forged JOIN is contradicted by the real node's next
-//! message.
+//! A new ring's sequence is four more than the highest known to any member, so a false one would
+//! persist for the lifetime of the cluster. An honest peer may be far ahead too, if this node was
+//! away or is new, or if the peer brings the state of another cluster. But it repeats its JOIN and
+//! is not on a ring with us, while a forged JOIN is contradicted by the real node's next message.
 //!
 //! A node that has lost its stored sequence can't know which ring ids it has used. It avoids them
 //! by chance: see [`random_sequence`] and [`after_hearing`].
@@ -17,16 +17,19 @@ use ringwright_map::VecMap;
 use super::random::Random;
 use crate::{Instant, NodeId};
 
-/// The longest silence within a peer's claim of a sequence number, in multiples of `suspect_timeout`.
+/// The longest silence within a peer's claim of a sequence number, in multiples of
+/// `suspect_timeout`.
 const CLAIM_GAP_MAX: u32 = 16;
 
 /// The highest ring sequence accepted. A node whose own sequence is higher restarts numbering.
 pub const RING_SEQ_MAX: u64 = u64::MAX - (1 << 40);
 
-/// Maximum lead over our own ring sequence that is accepted immediately: one ring per second for 34 years.
+/// Maximum lead over our own ring sequence that is accepted immediately: one ring per second for 34
+/// years.
 pub(super) const LEAP_MAX: u64 = 1 << 32;
 
-/// Returns the sequence to start from after a restart: the stored one, or 0 if no ring can have reached it.
+/// Returns the sequence to start from after a restart: the stored one, or 0 if no ring can have
+/// reached it.
 pub(crate) fn sequence_after_restart(stored: u64) -> u64 {
     if stored > RING_SEQ_MAX { 0 } else { stored }
 }
@@ -82,8 +85,9 @@ struct Claim {
 }
 
 impl Claims {
-    /// Returns true if a JOIN's ring sequence number is accepted, given the number `own` of our ring. A number that is far ahead must be
-    /// repeated consistently for `suspect_timeout`. The peer is silent between its attempts to form a ring with us, so gaps of up to
+    /// Returns true if a JOIN's ring sequence number is accepted, given the number `own` of our
+    /// ring. A number that is far ahead must be repeated consistently for `suspect_timeout`. The
+    /// peer is silent between its attempts to form a ring with us, so gaps of up to
     /// [`CLAIM_GAP_MAX`] times that timeout don't restart the count.
     pub(super) fn accept(
         &mut self,
@@ -128,8 +132,8 @@ mod tests {
     const TIME_LIMIT: Duration = Duration::from_millis(200);
     const FAR: u64 = 1 << 62;
 
-    /// Returns the index of the first of these JOINs from node 2, each with its time in milliseconds, that node 1 on ring 400
-    /// accepts.
+    /// Returns the index of the first of these JOINs from node 2, each with its time in
+    /// milliseconds, that node 1 on ring 400 accepts.
     fn first_accepted(joins: impl IntoIterator<Item = (u64, u64)>) -> Option<usize> {
         let mut claims = Claims::default();
         joins.into_iter().position(|(millis, seq)| {

@@ -1,17 +1,19 @@
-//! Preallocation of ring sequence numbers: they are stored before they are needed, so that no ring waits for a disk.
+//! Preallocation of ring sequence numbers: they are stored before they are needed, so that no ring
+//! waits for a disk.
 //!
-//! A node may only take part in a ring whose sequence number it has stored. Otherwise it could repeat a ring id after a crash. Storing each
-//! number while the commit token waits would take the disk syncs of all members, one after the other. So a node stores a higher number in
-//! the background. After a restart it continues from that number, which is beyond what the other nodes have stored. They admit the node
-//! once their own writes have caught up.
+//! A node may only take part in a ring whose sequence number it has stored. Otherwise it could
+//! repeat a ring id after a crash. Storing each number while the commit token waits would take the
+//! disk syncs of all members, one after the other. So a node stores a higher number in the
+//! background. After a restart it continues from that number, which is beyond what the other nodes
+//! have stored. They admit the node once their own writes have caught up.
 
 use core::time::Duration;
 
 use super::RING_SEQ_MAX;
 use crate::{Instant, NodeId};
 
-/// How far the stored sequence number is ahead of the highest known number: enough for 64 rings. The next write starts when half of that is
-/// used.
+/// How far the stored sequence number is ahead of the highest known number: enough for 64 rings.
+/// The next write starts when half of that is used.
 const AHEAD: u64 = 256;
 
 /// The bookkeeping of the stored and the needed ring sequence numbers.
@@ -33,7 +35,8 @@ fn ahead_of(seq: u64) -> u64 {
 }
 
 impl Preallocation {
-    /// Returns a first preallocation beyond `seq`. The caller stores [`Preallocation::stored`] before it goes on.
+    /// Returns a first preallocation beyond `seq`. The caller stores [`Preallocation::stored`]
+    /// before it goes on.
     pub(in crate::ring) fn new(seq: u64) -> Self {
         Self {
             stored: ahead_of(seq),
@@ -55,7 +58,8 @@ impl Preallocation {
         (is_short && self.writing.is_none()).then(|| self.writing.insert((next, now)).0)
     }
 
-    /// Records a completed write. Returns the highest wanted sequence, or `None` if no such write was in progress.
+    /// Records a completed write. Returns the highest wanted sequence, or `None` if no such write
+    /// was in progress.
     pub(in crate::ring) fn on_written(&mut self, seq: u64) -> Option<u64> {
         self.writing.take_if(|(writing, _)| *writing == seq)?;
         self.stored = seq;

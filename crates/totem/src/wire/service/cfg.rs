@@ -8,7 +8,8 @@
 //! | 3 reload | 32 | source |
 //! | 4 crypto reconfiguration | 24 | u32 phase, pad 4 |
 //!
-//! Source: u32 node, pad 4, u64 connection. Padding and the bytes after the counted reason are undefined.
+//! Source: u32 node, pad 4, u64 connection. Padding and the bytes after the counted reason are
+//! undefined.
 
 use super::{CFG, Source, Text, begin_service};
 use crate::NodeId;

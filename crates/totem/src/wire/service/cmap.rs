@@ -99,7 +99,8 @@ impl Message {
         }
     }
 
-    /// Returns the configuration version, 0 if it is absent or has another type, or `None` if the message does not contain it.
+    /// Returns the configuration version, 0 if it is absent or has another type, or `None` if the
+    /// message does not contain it.
     #[must_use]
     pub fn config_version(&self) -> Option<u64> {
         let item = self

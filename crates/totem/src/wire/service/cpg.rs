@@ -9,8 +9,9 @@
 //! | 5 downlist | 1568 | u32 old members @16, u32 left @24, 384 × u32 node @32 |
 //! | 6 partial | 200 + n | name @16, u32 msglen @152, u32 fraglen @160, u32 pid @168, u32 kind @176, source @184, data @200 |
 //!
-//! Name: u32 length, pad 4, 128 bytes. Source: u32 node, pad 4, u64 connection. Undefined: the padding after each u32, the bytes
-//! after the counted name, the joinlist's error, and the downlist's ids after the counted ones.
+//! Name: u32 length, pad 4, 128 bytes. Source: u32 node, pad 4, u64 connection. Undefined: the
+//! padding after each u32, the bytes after the counted name, the joinlist's error, and the
+//! downlist's ids after the counted ones.
 
 use alloc::vec::Vec;
 
@@ -31,7 +32,8 @@ const JOIN_LIST_ENTRY_LEN: usize = 144;
 /// The length of a downlist, in bytes.
 const DOWNLIST_LEN: usize = 1568;
 
-/// Payloads up to this length are copied when encoded, since a short one may keep a much larger buffer allocated.
+/// Payloads up to this length are copied when encoded, since a short one may keep a much larger
+/// buffer allocated.
 const COPY_MAX: usize = 4096;
 
 /// Length of a [`Message::Mcast`] before its data, in bytes, without the totempg group prefix.
@@ -63,7 +65,8 @@ pub enum Message {
         /// The reason.
         reason: Reason,
     },
-    /// Function 2: all processes of the sending node with their groups, sent during synchronisation.
+    /// Function 2: all processes of the sending node with their groups, sent during
+    /// synchronisation.
     JoinList(Vec<(u32, GroupName)>),
     /// Function 3: a message from a process to a group.
     Mcast {
@@ -76,7 +79,8 @@ pub enum Message {
         /// The message data.
         payload: Bytes,
     },
-    /// Function 5: nodes that have left according to the sending node, sent during synchronisation. Informational only.
+    /// Function 5: nodes that have left according to the sending node, sent during synchronisation.
+    /// Informational only.
     Downlist {
         /// The number of members of the last ring.
         old_members: u32,
@@ -189,7 +193,8 @@ impl PartialKind {
 }
 
 impl Message {
-    /// Decodes a message. Returns `None` if the function does not exist. Data shares the memory of `body`.
+    /// Decodes a message. Returns `None` if the function does not exist. Data shares the memory of
+    /// `body`.
     pub(super) fn decode(
         function: u32,
         r: &mut Reader<'_>,
@@ -220,7 +225,8 @@ impl Message {
         }))
     }
 
-    /// Encodes a message as a head and a tail. A long payload becomes the tail, which avoids a copy. Otherwise the tail is empty.
+    /// Encodes a message as a head and a tail. A long payload becomes the tail, which avoids a
+    /// copy. Otherwise the tail is empty.
     ///
     /// # Panics
     ///
@@ -250,7 +256,8 @@ impl Message {
         }
     }
 
-    /// Encodes the message with `data` in place of its payload. For a message that has a payload, `allocate` creates the buffer.
+    /// Encodes the message with `data` in place of its payload. For a message that has a payload,
+    /// `allocate` creates the buffer.
     fn write(&self, data: &[u8], allocate: &mut dyn FnMut(usize) -> Writer) -> Writer {
         let mut begin = |function, len, payload: &Bytes| {
             let size = usize::saturating_add(len, payload.len());
@@ -311,8 +318,9 @@ fn decode_mcast_head(
     Ok((group, r.padded_u32()?, r.padded_u32()?, Source::decode(r)?))
 }
 
-/// If `message` is a valid [`Message::Mcast`], cuts it down to its payload, and returns the group and the process id. Nearly all messages
-/// are of this type, and this function saves the copies of a full decoding.
+/// If `message` is a valid [`Message::Mcast`], cuts it down to its payload, and returns the group
+/// and the process id. Nearly all messages are of this type, and this function saves the copies of
+/// a full decoding.
 #[inline]
 pub(crate) fn strip_mcast(message: &mut Bytes) -> Option<(GroupName, u32)> {
     let mut r = Reader::new(service_body(message)?);

@@ -1,9 +1,9 @@
 //! Messages carried by totempg, from the sync engine and the services, one file each.
 //!
-//! A message consists of its groups (u16 count, u16 length of each, their names) and a body. corosync has two groups, `a` for the
-//! services and `sync`. Their bodies start with 16 bytes: i32 id, pad 4, i32 size of the body, pad 4. In `a` the id is
-//! `service << 16 | function`. Most fields are padded to 8 bytes. Padding and unused tails are ignored when reading and written
-//! as zeros.
+//! A message consists of its groups (u16 count, u16 length of each, their names) and a body.
+//! corosync has two groups, `a` for the services and `sync`. Their bodies start with 16 bytes: i32
+//! id, pad 4, i32 size of the body, pad 4. In `a` the id is `service << 16 | function`. Most fields
+//! are padded to 8 bytes. Padding and unused tails are ignored when reading and written as zeros.
 
 pub mod cfg;
 pub mod cmap;
@@ -38,7 +38,8 @@ pub const VOTEQUORUM: u32 = 5;
 pub const SERVICE_GROUP: &[u8] = b"a";
 /// The totempg group of the sync engine.
 pub const SYNC_GROUP: &[u8] = b"sync";
-/// The totempg group of ringwright nodes. corosync orders its messages, and delivers them to nobody.
+/// The totempg group of ringwright nodes. corosync orders its messages, and delivers them to
+/// nobody.
 pub const RINGWRIGHT_GROUP: &[u8] = b"ringwright";
 /// Number of bytes before a body in group `a`.
 pub const SERVICE_PREFIX_LEN: usize = 5;
@@ -68,7 +69,8 @@ pub enum Message {
     Cpg(cpg::Message),
     /// Service 5.
     Votequorum(votequorum::Message),
-    /// Group `ringwright`, one byte: the detection mode that the sender advertises, as in its JOINs.
+    /// Group `ringwright`, one byte: the detection mode that the sender advertises, as in its
+    /// JOINs.
     AdvertisedMode(u8),
     /// Group `a`, but an unknown service or function. To be ignored.
     Unknown {
@@ -111,11 +113,13 @@ impl Source {
 }
 
 impl Message {
-    /// Decodes a complete message including the group prefix. Data and unknown bodies share its memory.
+    /// Decodes a complete message including the group prefix. Data and unknown bodies share its
+    /// memory.
     ///
     /// # Errors
     ///
-    /// Returns [`Malformed`] if the message is too short or too long for its type, or has a field out of range.
+    /// Returns [`Malformed`] if the message is too short or too long for its type, or has a field
+    /// out of range.
     pub fn decode(message: &Bytes) -> Result<Self, Malformed> {
         if let Some(body) = service_body(message) {
             return Self::decode_service(message, body);
@@ -237,7 +241,8 @@ fn decode_header(r: &mut Reader<'_>) -> Result<u32, Malformed> {
     }
 }
 
-/// Creates a message buffer and writes the prefix and header for a body of `size` bytes, including the header.
+/// Creates a message buffer and writes the prefix and header for a body of `size` bytes, including
+/// the header.
 fn begin(group: &[u8], id: u32, size: usize) -> Writer {
     begin_in(&mut Writer::with_capacity, group, id, size)
 }

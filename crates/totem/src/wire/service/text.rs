@@ -1,4 +1,5 @@
-//! The names of groups, keys and quorum devices, which corosync's messages carry in fields of a fixed size.
+//! The names of groups, keys and quorum devices, which corosync's messages carry in fields of a
+//! fixed size.
 
 use core::cmp::Ordering;
 use core::fmt;
@@ -22,8 +23,8 @@ pub struct Text<const MAX: usize>(Storage);
 /// Maximum length of a name that is stored inline.
 const INLINE_MAX: usize = 23;
 
-/// The bytes of a name. Each message clones its group's name several times, so a short name is stored inline, where a clone needs no atomic
-/// operation.
+/// The bytes of a name. Each message clones its group's name several times, so a short name is
+/// stored inline, where a clone needs no atomic operation.
 #[derive(Clone)]
 enum Storage {
     /// A name of at most [`INLINE_MAX`] bytes.

@@ -82,7 +82,8 @@ impl Axis {
     fn logarithmic_ticks(&self, length: f64, apart: f64) -> Vec<Tick> {
         let decades = (self.to / self.from).log10();
         let decade = length / decades;
-        // Label 1, 2 and 5 of each decade if they fit, otherwise only the powers of ten, or only every second power, and so on.
+        // Label 1, 2 and 5 of each decade if they fit, otherwise only the powers of ten, or only
+        // every second power, and so on.
         let digits: &[f64] = if decade * 0.3 >= apart {
             &[1.0, 2.0, 5.0]
         } else {

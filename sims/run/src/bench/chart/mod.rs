@@ -1,7 +1,7 @@
 //! Line charts of measurements, drawn as SVG for light and dark backgrounds.
 //!
-//! A [`Chart`] consists of panels side by side, in which each point shows a median and its spread. The benchmarks build charts for their
-//! HTML reports and for the book.
+//! A [`Chart`] consists of panels side by side, in which each point shows a median and its spread.
+//! The benchmarks build charts for their HTML reports and for the book.
 
 mod axis;
 mod draw;

@@ -11,7 +11,8 @@ pub(super) const HEIGHT: f64 = 22.0;
 /// Minimum distance between two lines in px.
 const APART: f64 = 70.0;
 
-/// Distances between grid lines in µs: 1, 2, 5 times each power of ten up to 50 s, then fractions of minutes, hours and days.
+/// Distances between grid lines in µs: 1, 2, 5 times each power of ten up to 50 s, then fractions
+/// of minutes, hours and days.
 fn steps() -> impl Iterator<Item = Micros> {
     let powers = (0..8).map(|power| 10_u64.pow(power));
     let decimal = powers.flat_map(|power| [power, 2 * power, 5 * power]);

@@ -1,6 +1,7 @@
 //! The drawing primitives for a timeline's figure: bars, labels and lines, positioned by time.
 //!
-//! Each SVG element also carries its times as attributes, so that the page's script can lay it out again for another width or time range.
+//! Each SVG element also carries its times as attributes, so that the page's script can lay it out
+//! again for another width or time range.
 
 use std::fmt::Write;
 
@@ -44,7 +45,8 @@ pub(super) fn float(number: u64) -> f64 {
     number as f64
 }
 
-/// Returns the first of the texts, which are sorted by decreasing length, that fits into `width` px; empty if none does.
+/// Returns the first of the texts, which are sorted by decreasing length, that fits into `width`
+/// px; empty if none does.
 fn first_fitting<'a>(texts: &[&'a str], width: f64) -> &'a str {
     let fits = |text: &&&str| label_width(text) + 2.0 * PADDING <= width;
     texts.iter().find(fits).copied().unwrap_or("")

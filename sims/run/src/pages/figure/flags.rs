@@ -1,6 +1,7 @@
 //! Draws the faults of a timeline as labelled flags at the top of its figure.
 //!
-//! Each flag has a pole that runs down through all lanes at the time of the fault. Flags that would overlap go into further rows.
+//! Each flag has a pole that runs down through all lanes at the time of the fault. Flags that would
+//! overlap go into further rows.
 
 use std::fmt::Write;
 
@@ -46,7 +47,8 @@ fn short(text: &str) -> String {
     text
 }
 
-/// Returns each flag's left edge and row; the row is `None` if the flag fits in none. The page's script repeats this layout.
+/// Returns each flag's left edge and row; the row is `None` if the flag fits in none. The page's
+/// script repeats this layout.
 fn places(flags: &[(Micros, f64)], scale: Scale) -> Vec<(f64, Option<usize>)> {
     let mut ends = [f64::MIN; ROWS_MAX];
     let place = |(at, wide): &(Micros, f64)| {

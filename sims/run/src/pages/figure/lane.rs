@@ -1,7 +1,8 @@
 //! Draws one node's lane in a timeline's figure.
 //!
-//! From top to bottom it shows the state of the ring protocol, the membership that the node's tools report, whether it holds the floating
-//! address, and the datagrams that were lost on the way to it.
+//! From top to bottom it shows the state of the ring protocol, the membership that the node's tools
+//! report, whether it holds the floating address, and the datagrams that were lost on the way to
+//! it.
 
 use std::collections::BTreeMap;
 
@@ -28,7 +29,8 @@ const BASE: f64 = 13.0;
 /// The maximum number of time slots in the histogram of lost datagrams.
 const BARS_MAX: u64 = 600;
 
-/// Draws a lane of a cluster with `nodes` nodes, starting at `y`; returns the start of the next lane.
+/// Draws a lane of a cluster with `nodes` nodes, starting at `y`; returns the start of the next
+/// lane.
 pub(super) fn draw(
     canvas: &mut Canvas,
     timeline: &Timeline,

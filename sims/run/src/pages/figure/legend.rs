@@ -1,6 +1,7 @@
 //! The legend of a timeline's figure.
 //!
-//! It is drawn here for a standalone picture. An HTML page makes its own legend from the same entries.
+//! It is drawn here for a standalone picture. An HTML page makes its own legend from the same
+//! entries.
 
 use std::fmt::Write;
 
@@ -15,7 +16,8 @@ const ROW: f64 = 20.0;
 /// Width of a sample in px.
 const SAMPLE: f64 = 22.0;
 
-/// Returns the CSS class and the description of each kind of bar in the timeline, or of all kinds if `timeline` is `None`.
+/// Returns the CSS class and the description of each kind of bar in the timeline, or of all kinds
+/// if `timeline` is `None`.
 pub fn entries(timeline: Option<&Timeline>) -> Vec<(String, &'static str)> {
     let wants = |found: &dyn Fn(&Timeline) -> bool| timeline.is_none_or(found);
     let mut entries = Vec::new();

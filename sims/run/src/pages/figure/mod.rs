@@ -1,6 +1,8 @@
-//! Draws a [`Timeline`]: the state of the cluster above, a lane per node below, time from left to right.
+//! Draws a [`Timeline`]: the state of the cluster above, a lane per node below, time from left to
+//! right.
 //!
-//! The SVG is drawn here once; the page's script lays it out again for other widths and time ranges.
+//! The SVG is drawn here once; the page's script lays it out again for other widths and time
+//! ranges.
 
 mod axis;
 mod canvas;

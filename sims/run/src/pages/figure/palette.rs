@@ -1,7 +1,7 @@
 //! The named colours of figures, charts and pages, for light and dark backgrounds.
 //!
-//! The hues of the states are those of Okabe and Ito, which colour-blind readers can distinguish. The states also have patterns, so that
-//! nothing depends on colour alone.
+//! The hues of the states are those of Okabe and Ito, which colour-blind readers can distinguish.
+//! The states also have patterns, so that nothing depends on colour alone.
 
 use std::fmt::Write;
 
@@ -45,7 +45,8 @@ pub fn properties(dark: bool) -> String {
     })
 }
 
-/// Replaces the custom properties in a style sheet with the light colours, for programs that don't support them.
+/// Replaces the custom properties in a style sheet with the light colours, for programs that don't
+/// support them.
 pub fn inline_light_colours(css: &str) -> String {
     put(css, |(_, light, _)| light)
 }

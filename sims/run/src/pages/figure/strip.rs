@@ -1,6 +1,7 @@
 //! Draws the strip above the lanes of a timeline's figure, which summarises the whole cluster.
 //!
-//! It shows the distinct memberships, how many of them are quorate, and which node holds the floating address.
+//! It shows the distinct memberships, how many of them are quorate, and which node holds the
+//! floating address.
 
 use ringwright_step::Timeline;
 

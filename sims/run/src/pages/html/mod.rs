@@ -1,7 +1,7 @@
 //! Builds the HTML reports that commands write with `--html`.
 //!
-//! A [`Page`] collects text, tables, charts and timelines. The result is a single file with its style and script included, so it can be
-//! mailed and opened offline.
+//! A [`Page`] collects text, tables, charts and timelines. The result is a single file with its
+//! style and script included, so it can be mailed and opened offline.
 
 use std::fmt::Write;
 use std::fs::{self, OpenOptions};
@@ -78,7 +78,8 @@ impl Page {
         self
     }
 
-    /// Adds a table in which all but the first `left` columns are right-aligned, with their headings.
+    /// Adds a table in which all but the first `left` columns are right-aligned, with their
+    /// headings.
     pub fn figures(&mut self, head: &[&str], rows: &[Vec<String>], left: usize) -> &mut Self {
         self.body.push_str(&aligned_table(head, rows, left));
         self
@@ -119,8 +120,8 @@ impl Page {
         self
     }
 
-    /// Adds a timeline: heading, text, picture, final state, losses, and the events as text for readers who can't see the
-    /// picture. An empty heading is left out.
+    /// Adds a timeline: heading, text, picture, final state, losses, and the events as text for
+    /// readers who can't see the picture. An empty heading is left out.
     pub fn timeline(&mut self, title: &str, text: &str, timeline: &Timeline) -> &mut Self {
         self.timelines += 1;
         let number = self.timelines;
@@ -225,8 +226,8 @@ pub fn style() -> String {
     .join("\n")
 }
 
-/// Checks before a long operation that the output files can be written. Doesn't leave new files behind, because the operation may
-/// fail.
+/// Checks before a long operation that the output files can be written. Doesn't leave new files
+/// behind, because the operation may fail.
 pub fn try_open<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<(), Failure> {
     for path in paths {
         let tried = match OpenOptions::new().write(true).create_new(true).open(path) {
@@ -271,8 +272,8 @@ fn percent(count: u64, all: u64) -> f64 {
     count as f64 * 100.0 / all.max(1) as f64
 }
 
-/// Wraps each word in its own element, which is moved to the next line as a whole: browsers would break a name at its
-/// hyphen.
+/// Wraps each word in its own element, which is moved to the next line as a whole: browsers would
+/// break a name at its hyphen.
 fn words(text: &str) -> String {
     let words = text.split(' ');
     let words = words.map(|word| format!("<span>{}</span>", escape::text(word)));
@@ -304,7 +305,8 @@ fn table(head: &[&str], rows: &[Vec<String>]) -> String {
     aligned_table(head, rows, usize::MAX)
 }
 
-/// Returns a table. Whole numbers are right-aligned, and so is everything from the column `left` on.
+/// Returns a table. Whole numbers are right-aligned, and so is everything from the column `left`
+/// on.
 fn aligned_table(head: &[&str], rows: &[Vec<String>], left: usize) -> String {
     let class = |is_right: bool| if is_right { " class=\"number\"" } else { "" };
     let mut html = String::from("<div class=\"scroll\"><table><thead><tr>");

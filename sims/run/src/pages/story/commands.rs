@@ -1,6 +1,7 @@
 //! Describes the commands of a simulation script in plain words, with the machines' names.
 //!
-//! For example, `crash 1` becomes "master1's daemon is killed". The modules `events` and `faults` use it.
+//! For example, `crash 1` becomes "master1's daemon is killed". The modules `events` and `faults`
+//! use it.
 
 use ringwright_step::Timeline;
 use ringwright_step::script::{Link, QdeviceChange, ScriptCommand, Store, text};

@@ -1,4 +1,5 @@
-//! Lists the events of a timeline in order: script commands, changes on each node, and dangerous situations.
+//! Lists the events of a timeline in order: script commands, changes on each node, and dangerous
+//! situations.
 //!
 //! The list is printed by `ringwright sim`, and shown below the figure on a page.
 

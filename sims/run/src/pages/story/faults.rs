@@ -8,8 +8,9 @@ use ringwright_totem::NodeId;
 use super::commands::{command, format_nodes};
 use super::events::is_process_action;
 
-/// Returns the faults of a timeline with descriptions in place of their commands, and without the actions of client processes. Simultaneous
-/// starts are merged into one fault, and so are the two directions of a cut.
+/// Returns the faults of a timeline with descriptions in place of their commands, and without the
+/// actions of client processes. Simultaneous starts are merged into one fault, and so are the two
+/// directions of a cut.
 pub fn faults(timeline: &Timeline) -> Vec<Fault> {
     let parsed = |fault: &Fault| {
         let script = text::parse(&format!("0s {}", fault.command)).unwrap_or_default();
@@ -43,7 +44,8 @@ pub fn faults(timeline: &Timeline) -> Vec<Fault> {
     alike.map(describe).collect()
 }
 
-/// Returns true if two successive commands are merged: both are starts, or they cut the same paths in opposite directions.
+/// Returns true if two successive commands are merged: both are starts, or they cut the same paths
+/// in opposite directions.
 fn are_merged(one: Option<&ScriptCommand>, next: Option<&ScriptCommand>) -> bool {
     match (one, next) {
         (Some(ScriptCommand::Start { .. }), Some(ScriptCommand::Start { .. })) => true,

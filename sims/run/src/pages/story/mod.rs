@@ -1,6 +1,8 @@
-//! Describes a [`Timeline`](ringwright_step::Timeline) in words: its events, the nodes' final states, and the lost datagrams.
+//! Describes a [`Timeline`](ringwright_step::Timeline) in words: its events, the nodes' final
+//! states, and the lost datagrams.
 //!
-//! The terminal output of `ringwright sim`, the figures and the HTML pages all take their wording from here.
+//! The terminal output of `ringwright sim`, the figures and the HTML pages all take their wording
+//! from here.
 
 mod commands;
 mod events;

@@ -1,7 +1,7 @@
 //! Divides a timeline into periods in which some property of the whole cluster is constant.
 //!
-//! The properties are the nodes' views, the holders of the floating address, and dangerous situations such as two quorate sides. The
-//! figures draw these periods as bars.
+//! The properties are the nodes' views, the holders of the floating address, and dangerous
+//! situations such as two quorate sides. The figures draw these periods as bars.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,8 @@ use super::words::set;
 /// A period, as its start (inclusive) and end (exclusive) in µs.
 pub(super) type Period = (Micros, Micros);
 
-/// Two quorate views that last less than this, in µs, are not a split brain: nodes don't install a ring at exactly the same time.
+/// Two quorate views that last less than this, in µs, are not a split brain: nodes don't install a
+/// ring at exactly the same time.
 const SPLIT_MIN: Micros = 100_000;
 
 /// Merges adjacent periods with equal values.
@@ -119,7 +120,8 @@ pub fn alarms(timeline: &Timeline) -> Vec<(Period, String)> {
     all
 }
 
-/// Returns the number of nodes. Some may have no lane, because a journal mentions other nodes only as members.
+/// Returns the number of nodes. Some may have no lane, because a journal mentions other nodes only
+/// as members.
 pub fn nodes(timeline: &Timeline) -> usize {
     let lanes = timeline.lanes.iter();
     let members = lanes.clone().flat_map(|lane| &lane.spans);

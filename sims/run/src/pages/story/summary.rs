@@ -55,7 +55,8 @@ pub struct LostDatagrams {
     pub cause: LossCause,
     /// The number of datagrams.
     pub count: u64,
-    /// The paths with the most losses, each as sender, receiver and count, such as `master1 to master2 12`.
+    /// The paths with the most losses, each as sender, receiver and count, such as
+    /// `master1 to master2 12`.
     pub paths: String,
 }
 

@@ -1,5 +1,5 @@
-//! A server that shows the upper limit for the example `map`: `bare ADDRESS:PORT` answers the same requests at once, and neither stores nor
-//! replicates anything.
+//! A server that shows the upper limit for the example `map`: `bare ADDRESS:PORT` answers the same
+//! requests at once, and neither stores nor replicates anything.
 
 #[path = "../measure.rs"]
 mod measure;

@@ -1,6 +1,8 @@
-//! `measure sick`: measures how much one slow, paused or flaky ("sick") host delays the writes on the healthy hosts.
+//! `measure sick`: measures how much one slow, paused or flaky ("sick") host delays the writes on
+//! the healthy hosts.
 //!
-//! It compares ringwright's replica with etcd. The module `sickness` applies the faults, and `show` presents the results.
+//! It compares ringwright's replica with etcd. The module `sickness` applies the faults, and `show`
+//! presents the results.
 
 mod show;
 mod sickness;
@@ -24,7 +26,8 @@ const SECONDS: f64 = 5.0;
 const WARM_UP: f64 = 1.0;
 /// Seconds between two writes of one host.
 const PERIOD: f64 = 0.01;
-/// Seconds that a store gets to replace a sick leader. The writes that begin meanwhile only count for the longest gap.
+/// Seconds that a store gets to replace a sick leader. The writes that begin meanwhile only count
+/// for the longest gap.
 const REACTION: f64 = 0.5;
 /// Seconds for a store to have a leader.
 const LEADER_LIMIT: f64 = 20.0;
@@ -39,11 +42,14 @@ enum Role {
     Leader,
 }
 
-/// Measure what writers on healthy hosts notice of a sick host, with ringwright and, if installed, etcd in turn
+/// Measure what writers on healthy hosts notice of a sick host, with ringwright and, if installed,
+/// etcd in turn
 ///
-/// Requires root, iptables, a C compiler and the headers of libcpg and libquorum. Creates hosts in network namespaces. Two healthy hosts
-/// each begin a write every 10 ms, over HTTP to the store on their own host. A write is answered when a majority has synced it to disk.
-/// After a second, another host is sick for five seconds. Each figure comes from a new cluster, and needs a machine that is otherwise idle.
+/// Requires root, iptables, a C compiler and the headers of libcpg and libquorum. Creates hosts in
+/// network namespaces. Two healthy hosts each begin a write every 10 ms, over HTTP to the store on
+/// their own host. A write is answered when a majority has synced it to disk. After a second,
+/// another host is sick for five seconds. Each figure comes from a new cluster, and needs a machine
+/// that is otherwise idle.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -77,7 +83,8 @@ struct Run {
     sickness: Sickness,
     /// What the sick host is to the store.
     role: Role,
-    /// The seconds that the writes took, in ascending order. A write that has failed counts as [`SECONDS`], or as long as it took.
+    /// The seconds that the writes took, in ascending order. A write that has failed counts as
+    /// [`SECONDS`], or as long as it took.
     times: Vec<f64>,
     /// The longest time in which one of the writers had no write answered, in seconds.
     gap: f64,

@@ -8,7 +8,8 @@ use ringwright_run::bench::table::{self, Table};
 
 use super::{REACTION, Role, Run};
 
-/// The chart shows the latency that one in this many writes exceeds: the median, and the 90th and 99th percentiles.
+/// The chart shows the latency that one in this many writes exceeds: the median, and the 90th and
+/// 99th percentiles.
 const RARITIES: [u32; 3] = [2, 10, 100];
 
 impl Run {

@@ -44,7 +44,8 @@ pub(super) enum Sickness {
 pub(super) enum HostFault {
     /// The process is stopped for the first number of seconds, then runs for the second, and so on.
     Stopped(f64, f64),
-    /// The cable is disconnected for the first number of seconds, then connected for the second, and so on.
+    /// The cable is disconnected for the first number of seconds, then connected for the second,
+    /// and so on.
     Cut(f64, f64),
     /// A fifth of the incoming packets are dropped.
     Lossy,

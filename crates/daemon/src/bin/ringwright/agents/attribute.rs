@@ -1,4 +1,5 @@
-//! `crm_attribute`, `crm_master` and `attrd_updater`: attributes of nodes, and options of the cluster.
+//! `crm_attribute`, `crm_master` and `attrd_updater`: attributes of nodes, and options of the
+//! cluster.
 
 use std::env;
 use std::fmt::Write;
@@ -28,7 +29,8 @@ pub(super) struct Attribute {
     /// The attribute's name
     #[arg(short, long, alias = "attr-name", value_name = "NAME")]
     name: Option<String>,
-    /// Use the promotion score of this resource as the attribute; by default that of the calling agent's resource
+    /// Use the promotion score of this resource as the attribute; by default that of the calling
+    /// agent's resource
     #[arg(short, long, value_name = "RESOURCE", num_args = 0..=1, default_missing_value = "")]
     promotion: Option<String>,
     /// The node; by default the local node
@@ -87,7 +89,8 @@ enum Scope {
 }
 
 impl Attribute {
-    /// Runs as `crm_master`, which works on the promotion score of the agent's resource. That score is permanent by default.
+    /// Runs as `crm_master`, which works on the promotion score of the agent's resource. That score
+    /// is permanent by default.
     pub(super) fn run_for_promotion(mut self) -> CommandResult {
         self.promotion = Some(self.resource.take().unwrap_or_default());
         self.lifetime.get_or_insert_with(|| "forever".to_owned());
@@ -212,7 +215,8 @@ impl Attribute {
         !self.query && (self.delete || self.update.is_some())
     }
 
-    /// Formats the answer to a query as Pacemaker does. Fails if there is neither a value nor `--default`.
+    /// Formats the answer to a query as Pacemaker does. Fails if there is neither a value nor
+    /// `--default`.
     fn formatted(&self, scope: &str, name: &str, value: Option<String>) -> CommandResult {
         let value = value.or_else(|| self.default.clone());
         let missing = || CommandError(status::NO_SUCH, NOT_FOUND.to_owned());
@@ -225,7 +229,8 @@ impl Attribute {
     }
 }
 
-/// Returns the value of a cluster option that Pacemaker would have set by itself, and that agents therefore expect.
+/// Returns the value of a cluster option that Pacemaker would have set by itself, and that agents
+/// therefore expect.
 fn builtin_option(name: &str) -> Option<String> {
     match name {
         "cluster-infrastructure" => Some("corosync".to_owned()),
@@ -333,7 +338,8 @@ impl Updater {
         Ok(String::new())
     }
 
-    /// Formats the answer to a query as Pacemaker does: one line for `node`, or with `--all` for each node that has the attribute.
+    /// Formats the answer to a query as Pacemaker does: one line for `node`, or with `--all` for
+    /// each node that has the attribute.
     fn formatted(
         &self,
         nodes: &[ringwright_daemon::control::resources::ClusterNode],

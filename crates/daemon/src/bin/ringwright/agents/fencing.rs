@@ -1,5 +1,5 @@
-//! Imitates Pacemaker's `stonith_admin`, which fences a node or lists past fencings. Only the options that the agent
-//! `ocf:pacemaker:controld` uses are supported.
+//! Imitates Pacemaker's `stonith_admin`, which fences a node or lists past fencings. Only the
+//! options that the agent `ocf:pacemaker:controld` uses are supported.
 
 use std::fmt::Write;
 
@@ -39,7 +39,8 @@ impl Options {
         let Some(node) = self.reboot else {
             return Ok(self.history(&state));
         };
-        // The command only succeeds once the node is off. So an agent that has its own host fenced never gets an answer.
+        // The command only succeeds once the node is off. So an agent that has its own host fenced
+        // never gets an answer.
         if !state.nodes.iter().any(|it| it.name == node) {
             return Err(CommandError(
                 status::NO_SUCH,

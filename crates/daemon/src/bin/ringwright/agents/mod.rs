@@ -1,8 +1,8 @@
 //! Imitations of the Pacemaker commands that resource agents call, such as `crm_attribute`.
 //!
-//! The daemon puts links with these names on the agents' search path, and `main` comes here if the executable was called by such a name.
-//! The commands have the output and exit statuses of Pacemaker 2.1.5. They support the options that Debian's agents use, and refuse all
-//! others.
+//! The daemon puts links with these names on the agents' search path, and `main` comes here if the
+//! executable was called by such a name. The commands have the output and exit statuses of
+//! Pacemaker 2.1.5. They support the options that Debian's agents use, and refuse all others.
 
 mod attribute;
 mod fencing;
@@ -51,7 +51,8 @@ impl From<Failure> for CommandError {
 /// The output of a command.
 type CommandResult = Result<String, CommandError>;
 
-/// If this executable was called by the name of a Pacemaker command, runs that command and returns its exit status.
+/// If this executable was called by the name of a Pacemaker command, runs that command and returns
+/// its exit status.
 pub(crate) fn run() -> Option<ExitCode> {
     let called = env::args_os().next()?;
     let name = Path::new(&called).file_name().and_then(OsStr::to_str)?;
@@ -62,7 +63,8 @@ pub(crate) fn run() -> Option<ExitCode> {
         "crm_node" => Some(run_command(name, node::Options::run)),
         "crm_resource" => Some(run_command(name, resource::Options::run)),
         "pacemakerd" => {
-            // Debian's agents ask for the version, and use `crm_node` if it is on the first and only line.
+            // Debian's agents ask for the version, and use `crm_node` if it is on the first and
+            // only line.
             println!("Pacemaker 2.1.5");
             Some(ExitCode::SUCCESS)
         }
@@ -74,7 +76,8 @@ pub(crate) fn run() -> Option<ExitCode> {
     }
 }
 
-/// Parses the command line, runs the command, and prints its output or its error as Pacemaker's command `name` would.
+/// Parses the command line, runs the command, and prints its output or its error as Pacemaker's
+/// command `name` would.
 fn run_command<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> ExitCode {
     let said = match P::try_parse() {
         Ok(options) => run(options),
@@ -100,7 +103,8 @@ fn run_command<P: Parser>(name: &str, run: impl FnOnce(P) -> CommandResult) -> E
     }
 }
 
-/// Returns the control socket of the daemon that runs the agent, whose path the daemon has put into the environment.
+/// Returns the control socket of the daemon that runs the agent, whose path the daemon has put into
+/// the environment.
 fn control_socket() -> Control {
     Control::at(env::var_os(CONTROL).map_or_else(default_path, Into::into))
 }

@@ -1,4 +1,5 @@
-//! Imitates Pacemaker's `crm_mon` for agents that read the cluster's state. It prints the state once, and only as XML.
+//! Imitates Pacemaker's `crm_mon` for agents that read the cluster's state. It prints the state
+//! once, and only as XML.
 
 use clap::Parser;
 

@@ -1,4 +1,5 @@
-//! Imitates Pacemaker's `crm_node`, with which agents find the local node's name, the members, and whether there is quorum.
+//! Imitates Pacemaker's `crm_node`, with which agents find the local node's name, the members, and
+//! whether there is quorum.
 
 use std::fmt::Write;
 

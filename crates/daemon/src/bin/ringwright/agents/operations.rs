@@ -1,5 +1,5 @@
-//! Imitates `crm_resource --list-operations`, which lists the finished and the pending operations of resources. Agents use it to see
-//! whether an operation is still in progress.
+//! Imitates `crm_resource --list-operations`, which lists the finished and the pending operations
+//! of resources. Agents use it to see whether an operation is still in progress.
 
 use std::fmt::Write;
 
@@ -12,8 +12,8 @@ use ringwright_scheduler::cib::primitive::base_id;
 use super::{CommandResult, configuration, control_socket};
 use crate::text::TIME;
 
-/// Returns a line for each operation of the resource `wanted`, or of all resources if `wanted` is empty. Agents only read the last word of
-/// each line, the status.
+/// Returns a line for each operation of the resource `wanted`, or of all resources if `wanted` is
+/// empty. Agents only read the last word of each line, the status.
 pub(super) fn list(wanted: &str, node: Option<&str>) -> CommandResult {
     let (state, cib) = (control_socket().resources()?, configuration().read()?);
     let mut output = String::new();

@@ -1,6 +1,7 @@
 //! Imitates `cibadmin --query`, with which agents read the configuration and the status as XML.
 //!
-//! `--xpath` supports only a small part of `XPath`: element names, `//`, and comparisons of attributes.
+//! `--xpath` supports only a small part of `XPath`: element names, `//`, and comparisons of
+//! attributes.
 
 use std::fmt::Write;
 
@@ -69,7 +70,8 @@ impl Options {
 /// A step of a path: `/name`, or `//name[@attribute='value']`.
 #[derive(Debug, PartialEq, Eq)]
 struct Step<'a> {
-    /// True for `//`, which selects descendants at any depth; false for `/`, which selects children.
+    /// True for `//`, which selects descendants at any depth; false for `/`, which selects
+    /// children.
     deep: bool,
     /// The name of the elements to select.
     name: &'a str,
@@ -102,7 +104,8 @@ impl Step<'_> {
     }
 }
 
-/// Parses an `XPath` expression into steps. Returns `None` if it uses anything that [`Step`] can't express.
+/// Parses an `XPath` expression into steps. Returns `None` if it uses anything that [`Step`] can't
+/// express.
 fn parse_steps(path: &str) -> Option<Vec<Step<'_>>> {
     let mut rest = path;
     let mut steps = Vec::new();

@@ -1,5 +1,5 @@
-//! Imitates Pacemaker's `crm_resource`, as far as agents use it. They ask where a resource runs, ban it from a node, report it as failed,
-//! and read its parameters.
+//! Imitates Pacemaker's `crm_resource`, as far as agents use it. They ask where a resource runs,
+//! ban it from a node, report it as failed, and read its parameters.
 
 use std::fmt::Write;
 

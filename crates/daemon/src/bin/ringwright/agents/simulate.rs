@@ -1,5 +1,5 @@
-//! Imitates Pacemaker's `crm_simulate`, as far as Azure's agents use it. They only want to know whether the cluster has anything left to
-//! do, so this lists the actions in progress.
+//! Imitates Pacemaker's `crm_simulate`, as far as Azure's agents use it. They only want to know
+//! whether the cluster has anything left to do, so this lists the actions in progress.
 
 use clap::Parser;
 

@@ -1,4 +1,5 @@
-//! Prints findings for `ringwright check -v`: each with its source lines marked and an explanation, like a compiler's errors.
+//! Prints findings for `ringwright check -v`: each with its source lines marked and an explanation,
+//! like a compiler's errors.
 
 use std::io::{self, Write};
 
@@ -35,7 +36,8 @@ pub(super) fn draw_all(
     Ok(())
 }
 
-/// Renders one finding. `together` has the finding first, and then the same finding in other places.
+/// Renders one finding. `together` has the finding first, and then the same finding in other
+/// places.
 fn render_finding(
     found: &CheckedFiles,
     sources: &[String],
@@ -63,7 +65,8 @@ fn render_finding(
     let last = last.map(|place| place.span.line).max().unwrap_or(1);
     // Columns to the right of the line numbers and their separator: `12 | `, `   = `.
     let columns = width.saturating_sub(last.to_string().len() + " | ".len());
-    // A label stands beside its mark if it fits into the line, and otherwise becomes a note below the source.
+    // A label stands beside its mark if it fits into the line, and otherwise becomes a note below
+    // the source.
     let (beside, below): (Vec<&Label>, Vec<&Label>) = finding
         .places
         .iter()
@@ -100,7 +103,8 @@ fn render_finding(
     Renderer::styled().term_width(width).render(&[group])
 }
 
-/// Returns the notes below the source lines: labels that don't fit beside their place, then the rule's explanation.
+/// Returns the notes below the source lines: labels that don't fit beside their place, then the
+/// rule's explanation.
 fn notes<'a>(
     found: &CheckedFiles,
     finding: &'a Finding,
@@ -132,7 +136,8 @@ fn notes<'a>(
     all.filter(|(.., note)| !note.is_empty()).collect()
 }
 
-/// Returns the column in which a place's text would end beside its mark; a tab is drawn as four spaces.
+/// Returns the column in which a place's text would end beside its mark; a tab is drawn as four
+/// spaces.
 fn label_end_column(source: &str, place: &Label) -> usize {
     let before = &source.as_bytes()[..place.span.end];
     let line = before.rsplit(|&b| b == b'\n').next().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Prints the documentation of the rules for corosync.conf: one rule for `ringwright check --explain`, or all for `--list`.
+//! Prints the documentation of the rules for corosync.conf: one rule for
+//! `ringwright check --explain`, or all for `--list`.
 
 use std::io::{self, Write};
 

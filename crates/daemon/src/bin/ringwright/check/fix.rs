@@ -1,4 +1,5 @@
-//! `ringwright check --fix`: shows the corrections as a diff, asks for confirmation, and writes the files.
+//! `ringwright check --fix`: shows the corrections as a diff, asks for confirmation, and writes the
+//! files.
 //!
 //! The corrections come from the rules in `ringwright_conf::lint`.
 
@@ -13,7 +14,8 @@ use similar::TextDiff;
 
 use super::{Options, apply_fixes, load, report, text};
 
-/// Shows the changes. Unless `dry_run` is set, writes them, after asking unless `yes` is set, and reports the remaining findings.
+/// Shows the changes. Unless `dry_run` is set, writes them, after asking unless `yes` is set, and
+/// reports the remaining findings.
 pub(crate) fn fix(options: &Options, mut files: Vec<File>, dry_run: bool, yes: bool) -> Outcome {
     let mut changed = Vec::new();
     let cluster = load(options, &files)?;
@@ -47,7 +49,8 @@ pub(crate) fn fix(options: &Options, mut files: Vec<File>, dry_run: bool, yes: b
     report(options, &files, text)
 }
 
-/// Prints a unified diff: unmodified for `patch`, or on a terminal in colour and without control characters.
+/// Prints a unified diff: unmodified for `patch`, or on a terminal in colour and without control
+/// characters.
 fn show(name: &str, before: &[u8], after: &[u8]) -> io::Result<()> {
     let diff = TextDiff::from_lines(before, after);
     let mut bytes = Vec::new();

@@ -1,4 +1,5 @@
-//! Collects facts about this machine for `ringwright check --local`: its name, its addresses, its key files, and what names resolve to.
+//! Collects facts about this machine for `ringwright check --local`: its name, its addresses, its
+//! key files, and what names resolve to.
 //!
 //! The rules do no IO themselves, so they get these facts as input.
 

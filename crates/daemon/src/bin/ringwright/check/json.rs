@@ -1,4 +1,5 @@
-//! Prints the findings for `ringwright check --json`: one JSON object on each line, and a summary on the last.
+//! Prints the findings for `ringwright check --json`: one JSON object on each line, and a summary
+//! on the last.
 
 use std::io::{self, Write};
 
@@ -53,7 +54,8 @@ fn object(found: &CheckedFiles, finding: &Finding) -> Value {
     })
 }
 
-/// Converts a position in a file to JSON. Lines and columns count from 1, and bytes from 0. A column is one character.
+/// Converts a position in a file to JSON. Lines and columns count from 1, and bytes from 0. A
+/// column is one character.
 fn position_json(found: &CheckedFiles, place: &Label) -> Value {
     json!({
         "file": found.name(place.file),

@@ -1,4 +1,5 @@
-//! The default output of `ringwright check`: the findings with errors first, the settings that result from the files, and a summary.
+//! The default output of `ringwright check`: the findings with errors first, the settings that
+//! result from the files, and a summary.
 //!
 //! Each finding takes a line and a remedy. With `-v`, `draw` prints the findings instead.
 
@@ -31,8 +32,8 @@ pub(crate) fn text(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> 
     print_summary(out, found, &reported)
 }
 
-/// Groups the findings that are printed as one: the same finding in several files, and all uses of one unknown key. The groups are in the
-/// order of their first finding.
+/// Groups the findings that are printed as one: the same finding in several files, and all uses of
+/// one unknown key. The groups are in the order of their first finding.
 fn group_findings(findings: &[Finding]) -> Vec<Vec<&Finding>> {
     let mut groups: Vec<Vec<&Finding>> = Vec::new();
     let mut open: BTreeMap<(&str, &str), usize> = BTreeMap::new();
@@ -77,7 +78,8 @@ fn line(found: &CheckedFiles, together: &[&Finding]) -> String {
     ringwright_conf::term::finding(&places, finding, WIDTH)
 }
 
-/// Prints the reasons why a ringwright node would not run the files; reasons that apply to several files are merged.
+/// Prints the reasons why a ringwright node would not run the files; reasons that apply to several
+/// files are merged.
 fn print_unsupported(out: &mut dyn Write, found: &CheckedFiles) -> io::Result<()> {
     let mut files: Vec<(&Unsupported, Vec<usize>)> = Vec::new();
     for reason in &found.unsupported {

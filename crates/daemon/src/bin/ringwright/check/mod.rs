@@ -1,7 +1,8 @@
 //! The work behind `ringwright check`: checks corosync.conf files, and reports the findings.
 //!
-//! The rules themselves are in `ringwright_conf::lint`. This module runs them, and the submodules print the findings (as lines, drawn
-//! below the source, as JSON or as SARIF) or correct them (`fix`). `k3s` is a separate check for the files of k3s.
+//! The rules themselves are in `ringwright_conf::lint`. This module runs them, and the submodules
+//! print the findings (as lines, drawn below the source, as JSON or as SARIF) or correct them
+//! (`fix`). `k3s` is a separate check for the files of k3s.
 
 mod draw;
 mod explain;
@@ -32,7 +33,8 @@ pub(crate) use sarif::sarif;
 /// Options of a check.
 #[derive(Debug)]
 pub(crate) struct Options {
-    /// True if the files belong to this machine, so that its name, addresses and key files are checked too.
+    /// True if the files belong to this machine, so that its name, addresses and key files are
+    /// checked too.
     pub(crate) local: bool,
     /// Rules to skip.
     pub(crate) allow: Vec<String>,
@@ -95,7 +97,8 @@ fn load(options: &Options, files: &[File]) -> Result<ClusterConfigs, Failure> {
     Ok(cluster)
 }
 
-/// Returns false if a file is evidently no corosync.conf: it has none of corosync's sections, or more invalid lines than valid ones.
+/// Returns false if a file is evidently no corosync.conf: it has none of corosync's sections, or
+/// more invalid lines than valid ones.
 fn looks_like_conf(file: &File) -> bool {
     // Ignore the NUL bytes of UTF-16.
     let bytes: Vec<u8> = file
@@ -114,7 +117,8 @@ fn looks_like_conf(file: &File) -> bool {
         }
         let first = text.split([' ', '\t', '{', '.']).next().unwrap_or(text);
         has_section |= ringwright_conf::is_section(first);
-        // `key = value` is a frequent mistake in a real corosync.conf, so it doesn't count against the file.
+        // `key = value` is a frequent mistake in a real corosync.conf, so it doesn't count against
+        // the file.
         let is_pair = text
             .split_once('=')
             .is_some_and(|(key, _)| !key.trim().contains(' '));
@@ -167,7 +171,8 @@ impl Options {
 }
 
 impl CheckedFiles {
-    /// Returns the edits that fix a finding in its first file; empty if it can't be fixed automatically.
+    /// Returns the edits that fix a finding in its first file; empty if it can't be fixed
+    /// automatically.
     fn edits(&self, finding: &Finding) -> Vec<Edit> {
         let file = finding.place().file;
         if self.fixable.contains(&(file, finding.rule.name)) {

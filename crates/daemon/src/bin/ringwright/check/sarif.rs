@@ -1,4 +1,5 @@
-//! Findings in the Static Analysis Results Interchange Format (SARIF) 2.1.0 by OASIS, as code scanning services read it.
+//! Findings in the Static Analysis Results Interchange Format (SARIF) 2.1.0 by OASIS, as code
+//! scanning services read it.
 
 use std::fmt::Write as _;
 use std::io::{self, Write};

@@ -1,5 +1,5 @@
-//! Prints the settings that result from a file: transport, ports and timers, how long a lost node interrupts the cluster, and how many
-//! losses it survives.
+//! Prints the settings that result from a file: transport, ports and timers, how long a lost node
+//! interrupts the cluster, and how many losses it survives.
 
 use std::io::{self, Write};
 
@@ -10,12 +10,12 @@ use ringwright_totem::ring::FailureDetection;
 
 use super::sanitized;
 
-/// If a lost node stops the cluster for more seconds than this, the output warns: watchdogs reset a host whose cluster stands still too
-/// long.
+/// If a lost node stops the cluster for more seconds than this, the output warns: watchdogs reset a
+/// host whose cluster stands still too long.
 const LONG_STOP_SECONDS: f64 = 30.0;
 
-/// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged. Without `verbose`, prints only
-/// the effect of a lost or paused node.
+/// Prints the settings of every file that corosync 3 accepts; files with equal settings are merged.
+/// Without `verbose`, prints only the effect of a lost or paused node.
 pub(super) fn print_all(
     out: &mut dyn Write,
     cluster: &ClusterConfigs,
@@ -81,7 +81,8 @@ fn settings(config: &Config) -> String {
     text
 }
 
-/// Describes whether the file makes the ring fast or patient, and the longest pause of a host that the ring survives.
+/// Describes whether the file makes the ring fast or patient, and the longest pause of a host that
+/// the ring survives.
 fn describe_detection(config: &Config) -> String {
     let timing = &config.totem.timing;
     let [fast, patient] = [timing, &timing.patient()].map(|it| it.pause_survived().as_secs_f32());
@@ -139,8 +140,9 @@ fn describe_node_loss(config: &Config) -> String {
     text
 }
 
-/// Returns how many nodes may be lost at once without losing quorum. It assumes the worst case, that the nodes with the most votes are
-/// lost, and that a quorum device votes for the remaining nodes.
+/// Returns how many nodes may be lost at once without losing quorum. It assumes the worst case,
+/// that the nodes with the most votes are lost, and that a quorum device votes for the remaining
+/// nodes.
 fn tolerated_losses(options: &Options) -> usize {
     let mut votes: Vec<u32> = options.nodes.iter().map(|(_, votes)| *votes).collect();
     votes.sort_unstable();

@@ -1,6 +1,7 @@
 //! Finds settings that corosync accepts, but that ringwright refuses or ignores.
 //!
-//! `ringwright check` lists them after the findings, so that an operator knows of them before replacing corosync.
+//! `ringwright check` lists them after the findings, so that an operator knows of them before
+//! replacing corosync.
 
 use ringwright_conf::Parsed;
 use ringwright_conf::lint::{ClusterConfigs, CorosyncVersion};

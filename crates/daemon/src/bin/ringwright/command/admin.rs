@@ -31,7 +31,8 @@ Examples:
   ringwright admin backup /srv/backups/monday
   ringwright admin verify /srv/backups/monday")]
 pub(crate) struct Admin {
-    /// The path that the program has given to `admin_socket`; by default the variable `RINGWRIGHT_ADMIN`
+    /// The path that the program has given to `admin_socket`; by default the variable
+    /// `RINGWRIGHT_ADMIN`
     #[arg(long, short, global = true, value_name = "PATH")]
     socket: Option<PathBuf>,
     // What to do.
@@ -127,7 +128,8 @@ impl Admin {
                     )?;
                     return Ok(ExitCode::SUCCESS);
                 }
-                // The nodes may have changed since the operator has read what the recovery would lose.
+                // The nodes may have changed since the operator has read what the recovery would
+                // lose.
                 if present != force.iter().copied().collect() {
                     return Err(Failure::new(format!(
                         "nothing was changed: --force must name exactly the present nodes, which are {}",

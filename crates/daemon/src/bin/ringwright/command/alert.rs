@@ -1,7 +1,7 @@
 //! `ringwright alert`: edits Pacemaker's alerts in a configuration file.
 //!
-//! ringwright's own resource manager runs no alerts, so creating or changing one needs `-f FILE`. The editing is done by
-//! `ringwright_scheduler::cib::edit::alert`.
+//! ringwright's own resource manager runs no alerts, so creating or changing one needs `-f FILE`.
+//! The editing is done by `ringwright_scheduler::cib::edit::alert`.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -16,7 +16,8 @@ use crate::text;
 
 /// Configure the programs that Pacemaker runs on cluster events, with the syntax of `pcs alert`
 ///
-/// ringwright's own manager runs no alerts; a program can follow `ringwright events --json`. These commands therefore need `-f FILE`.
+/// ringwright's own manager runs no alerts; a program can follow `ringwright events --json`. These
+/// commands therefore need `-f FILE`.
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 #[command(after_help = "\

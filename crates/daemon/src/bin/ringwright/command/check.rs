@@ -1,4 +1,5 @@
-//! `ringwright check`: the options of the command that checks corosync.conf or the files of k3s. The checks are in `crate::check`.
+//! `ringwright check`: the options of the command that checks corosync.conf or the files of k3s.
+//! The checks are in `crate::check`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -13,15 +14,17 @@ use crate::check;
 
 /// Check corosync.conf for errors that prevent a cluster from starting or split it
 ///
-/// Specify one file, or the files of all nodes to check that they agree. A directory stands for the *.conf files in it and the
-/// corosync.conf files one level below. Each finding is printed on one line with its place, the problem and the remedy; errors
-/// come first. With -v, the source lines are drawn, with an explanation and the affected versions of corosync, and the ports and
-/// timers that follow from the files are shown. If there is an `authkey` in the same directory as a file, it is compared with the
-/// others'. The check doesn't resolve names or access any machine, except this one with --local.
+/// Specify one file, or the files of all nodes to check that they agree. A directory stands for the
+/// *.conf files in it and the corosync.conf files one level below. Each finding is printed on one
+/// line with its place, the problem and the remedy; errors come first. With -v, the source lines
+/// are drawn, with an explanation and the affected versions of corosync, and the ports and timers
+/// that follow from the files are shown. If there is an `authkey` in the same directory as a file,
+/// it is compared with the others'. The check doesn't resolve names or access any machine, except
+/// this one with --local.
 ///
-/// --fix corrects findings that have only one sensible remedy; `ringwright check --list` marks their rules. It shows a diff first
-/// and asks before it writes; without a terminal, it needs --yes. The rest of the file is unchanged, and files are replaced
-/// atomically.
+/// --fix corrects findings that have only one sensible remedy; `ringwright check --list` marks
+/// their rules. It shows a diff first and asks before it writes; without a terminal, it needs
+/// --yes. The rest of the file is unchanged, and files are replaced atomically.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exit statuses:
@@ -50,10 +53,12 @@ pub(crate) struct Check {
     /// Files or directories, or `-` for standard input
     #[arg(value_name = "FILE", required_unless_present_any = ["explain", "list"])]
     files: Vec<PathBuf>,
-    /// The files belong to this machine: check its name, its addresses and the names in the nodelist
+    /// The files belong to this machine: check its name, its addresses and the names in the
+    /// nodelist
     #[arg(long)]
     local: bool,
-    /// The corosync version that the files are for, such as 2.4.3: use its defaults and report its known problems
+    /// The corosync version that the files are for, such as 2.4.3: use its defaults and report its
+    /// known problems
     #[arg(long, value_name = "VERSION")]
     corosync: Option<CorosyncVersion>,
     /// Draw the source lines and explain each finding
@@ -80,7 +85,8 @@ pub(crate) struct Check {
     /// Skip these rules
     #[arg(long, value_name = "RULE", value_delimiter = ',', value_parser = rule_name_parser(), hide_possible_values = true)]
     allow: Vec<String>,
-    /// The files are the `config.yaml` or `k3s.service` of all k3s servers: find errors that prevent one from joining
+    /// The files are the `config.yaml` or `k3s.service` of all k3s servers: find errors that
+    /// prevent one from joining
     #[arg(long, conflicts_with_all = ["fix", "json", "sarif", "local", "corosync", "verbose"])]
     k3s: bool,
     /// With --k3s: the floating address in front of the servers
@@ -94,7 +100,8 @@ pub(crate) struct Check {
     list: bool,
 }
 
-// The values of `--deny`. They have no doc comments, which would make `--help` list them one by one.
+// The values of `--deny`. They have no doc comments, which would make `--help` list them one by
+// one.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Level {
     #[value(alias = "errors")]

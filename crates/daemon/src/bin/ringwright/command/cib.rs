@@ -1,4 +1,5 @@
-//! `ringwright cib`: shows, replaces and compares the whole resource configuration (the CIB), as XML or in the syntax of crmsh.
+//! `ringwright cib`: shows, replaces and compares the whole resource configuration (the CIB), as
+//! XML or in the syntax of crmsh.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -55,7 +56,8 @@ Examples:
         /// Delete everything except the nodes first
         #[arg(long)]
         replace: bool,
-        /// Load it even if new resources don't match their agents' descriptions, or constraints name what doesn't exist
+        /// Load it even if new resources don't match their agents' descriptions, or constraints
+        /// name what doesn't exist
         #[arg(long)]
         force: bool,
         // The configuration to change, and whether to wait for the result.
@@ -64,8 +66,8 @@ Examples:
     },
     /// Replace the configuration on all nodes, and print its version
     ///
-    /// A configuration from Pacemaker can be used unchanged; its status section is ignored. On an error, its position is shown and nothing
-    /// changes.
+    /// A configuration from Pacemaker can be used unchanged; its status section is ignored. On an
+    /// error, its position is shown and nothing changes.
     #[command(after_help = "\
 Examples:
   ringwright cib replace cib.xml
@@ -76,7 +78,8 @@ Examples:
         /// Only if the cluster's configuration still has the version in the XML
         #[arg(long)]
         if_unchanged: bool,
-        /// Replace it even if new resources don't match their agents' descriptions, or constraints name what doesn't exist
+        /// Replace it even if new resources don't match their agents' descriptions, or constraints
+        /// name what doesn't exist
         #[arg(long)]
         force: bool,
         // Where the configuration is: in the running cluster, or in a file.
@@ -85,8 +88,8 @@ Examples:
     },
     /// Show what `cib replace` would change, or compare two files
     ///
-    /// Ignores the status section, versions and the order of attributes. The exit status is 0 if there is no difference,
-    /// otherwise 1.
+    /// Ignores the status section, versions and the order of attributes. The exit status is 0 if
+    /// there is no difference, otherwise 1.
     #[command(after_help = "\
 Examples:
   ringwright cib diff cib.xml
@@ -133,7 +136,8 @@ impl Cib {
                 force,
                 of,
             } => {
-                // `replace` only works on a running cluster, so refuse `-f FILE` before reading anything.
+                // `replace` only works on a running cluster, so refuse `-f FILE` before reading
+                // anything.
                 of.require_cluster()?;
                 let (_, cib) = input::cib(&document)?;
                 if !force {
@@ -165,7 +169,8 @@ impl Cib {
     }
 }
 
-/// Loads text in crmsh's syntax into `cib`. With `replace`, everything but the nodes and the status is deleted first.
+/// Loads text in crmsh's syntax into `cib`. With `replace`, everything but the nodes and the status
+/// is deleted first.
 fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> EditResult {
     let before = cib.clone();
     if replace {
@@ -183,7 +188,8 @@ fn load(text: &str, cib: &mut Document, replace: bool, force: bool) -> EditResul
     check(&before, cib)
 }
 
-/// Fails if `after` has errors that `before` doesn't have. Old errors are tolerated, so that they don't block other changes.
+/// Fails if `after` has errors that `before` doesn't have. Old errors are tolerated, so that they
+/// don't block other changes.
 pub(super) fn check(before: &Document, after: &Document) -> EditResult {
     let errors = validate::new_errors(before, after).map_err(EditError::new)?;
     if errors.is_empty() {

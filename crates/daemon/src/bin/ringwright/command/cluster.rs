@@ -1,6 +1,8 @@
-//! `ringwright cluster cib` and `cib-push`: save the configuration to a file and load it back, as `pcs cluster` does.
+//! `ringwright cluster cib` and `cib-push`: save the configuration to a file and load it back, as
+//! `pcs cluster` does.
 //!
-//! Scripts use them to make several changes in a file with `-f`, and then apply all of them at once.
+//! Scripts use them to make several changes in a file with `-f`, and then apply all of them at
+//! once.
 
 use std::io::Write;
 use std::path::Path;
@@ -57,7 +59,8 @@ Examples:
         /// The same as scope=configuration
         #[arg(long)]
         config: bool,
-        /// Push it even if it is older than the configuration, new resources don't match their agents' descriptions, or constraints name what doesn't exist
+        /// Push it even if it is older than the configuration, new resources don't match their
+        /// agents' descriptions, or constraints name what doesn't exist
         #[arg(long)]
         force: bool,
         // The configuration to change, and whether to wait for the result.
@@ -127,8 +130,8 @@ impl ClusterCommand {
     }
 }
 
-/// Applies the file `document` to the configuration. With `original`, only its differences from that file are applied. Otherwise it
-/// replaces the section `scope`, or the whole configuration.
+/// Applies the file `document` to the configuration. With `original`, only its differences from
+/// that file are applied. Otherwise it replaces the section `scope`, or the whole configuration.
 fn push(
     document: &Path,
     scope: Option<&str>,

@@ -1,4 +1,5 @@
-//! `ringwright cmap`: lists the daemon's configuration map, the flat key-value view of corosync.conf and of the ring's state.
+//! `ringwright cmap`: lists the daemon's configuration map, the flat key-value view of
+//! corosync.conf and of the ring's state.
 
 use std::io::Write;
 use std::process::ExitCode;

@@ -1,4 +1,5 @@
-//! `ringwright completions`: generates a shell's completion script from the definition of the command line.
+//! `ringwright completions`: generates a shell's completion script from the definition of the
+//! command line.
 
 use std::io::Write;
 use std::process::ExitCode;

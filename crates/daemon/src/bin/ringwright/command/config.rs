@@ -1,4 +1,5 @@
-//! `ringwright config`: prints the whole resource configuration as text, in the sections that `pcs config` has.
+//! `ringwright config`: prints the whole resource configuration as text, in the sections that
+//! `pcs config` has.
 
 use std::io::Write;
 use std::process::ExitCode;

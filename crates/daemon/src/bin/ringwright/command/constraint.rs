@@ -1,6 +1,8 @@
-//! `ringwright constraint`: lists, adds and deletes the constraints that say where resources run and in which order.
+//! `ringwright constraint`: lists, adds and deletes the constraints that say where resources run
+//! and in which order.
 //!
-//! clap only collects the words of a constraint. `ringwright_scheduler::cib::edit` parses them, by the grammar of pcs.
+//! clap only collects the words of a constraint. `ringwright_scheduler::cib::edit` parses them, by
+//! the grammar of pcs.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -61,20 +63,21 @@ struct ConstraintArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// RESOURCE prefers|avoids NODE[=SCORE]...; RESOURCE rule [NAME=VALUE]... EXPRESSION; add ID RESOURCE NODE SCORE;
-    /// remove ID
+    /// RESOURCE prefers|avoids NODE[=SCORE]...; RESOURCE rule [NAME=VALUE]... EXPRESSION; add ID
+    /// RESOURCE NODE SCORE; remove ID
     ///
     /// A score is an integer or INFINITY, which is the default. An expression is
-    /// `ATTRIBUTE eq|ne|lt|gt|lte|gte VALUE`, `defined|not_defined ATTRIBUTE`, `date gt|lt DATE`, `date in_range DATE to DATE`, or
-    /// `date-spec NAME=VALUE...`, joined by `and` and `or`, which apply from left to right.
+    /// `ATTRIBUTE eq|ne|lt|gt|lte|gte VALUE`, `defined|not_defined ATTRIBUTE`, `date gt|lt DATE`,
+    /// `date in_range DATE to DATE`, or `date-spec NAME=VALUE...`, joined by `and` and `or`, which
+    /// apply from left to right.
     #[command(after_help = "\
 Examples:
   ringwright constraint location ClusterIP prefers primary=50 secondary=20
   ringwright constraint location ClusterIP avoids terciary
   ringwright constraint location ClusterIP rule score=-INFINITY pingd lt 1 or not_defined pingd")]
     Location(ConstraintArgs),
-    /// [ACTION] RESOURCE then [ACTION] RESOURCE [kind=KIND] [symmetrical=BOOL]; set RESOURCE... [set ...] [setoptions ...];
-    /// remove RESOURCE...
+    /// [ACTION] RESOURCE then [ACTION] RESOURCE [kind=KIND] [symmetrical=BOOL]; set RESOURCE...
+    /// [set ...] [setoptions ...]; remove RESOURCE...
     ///
     /// Actions are start, stop, promote and demote; kinds are Mandatory, Optional and Serialize.
     #[command(after_help = "\
@@ -82,8 +85,8 @@ Examples:
   ringwright constraint order web then ClusterIP
   ringwright constraint order promote db-clone then start ClusterIP kind=Optional")]
     Order(ConstraintArgs),
-    /// [add] [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE]; set RESOURCE... [set ...] [setoptions ...];
-    /// remove RESOURCE RESOURCE
+    /// [add] [ROLE] RESOURCE with [ROLE] RESOURCE [SCORE]; set RESOURCE... [set ...] [setoptions
+    /// ...]; remove RESOURCE RESOURCE
     ///
     /// Roles are Started, Promoted, Unpromoted and Stopped.
     #[command(after_help = "\
@@ -91,10 +94,11 @@ Examples:
   ringwright constraint colocation add ClusterIP with web
   ringwright constraint colocation web with mail -INFINITY")]
     Colocation(ConstraintArgs),
-    /// add TICKET [ROLE] RESOURCE [loss-policy=POLICY]; set RESOURCE... [set ...] setoptions ticket=TICKET;
-    /// remove TICKET RESOURCE
+    /// add TICKET [ROLE] RESOURCE [loss-policy=POLICY]; set RESOURCE... [set ...] setoptions
+    /// ticket=TICKET; remove TICKET RESOURCE
     ///
-    /// Policies are fence, stop, freeze and demote. Only Pacemaker supports tickets, so `-f FILE` is needed.
+    /// Policies are fence, stop, freeze and demote. Only Pacemaker supports tickets, so `-f FILE`
+    /// is needed.
     #[command(after_help = "\
 Example:
   ringwright constraint ticket add site-a db-clone loss-policy=fence -f cib.xml")]
@@ -192,8 +196,8 @@ impl ShowArgs {
     }
 }
 
-/// Returns true if a listing should include this constraint. `words` are `resources NAME...` or `nodes NAME...`; without names, every
-/// constraint is included.
+/// Returns true if a listing should include this constraint. `words` are `resources NAME...` or
+/// `nodes NAME...`; without names, every constraint is included.
 fn is_selected(constraint: &ringwright_scheduler::cib::Constraint, words: &[&str]) -> bool {
     let names: &[&str] = match words.first() {
         Some(&"nodes") => &["node"],
@@ -205,13 +209,15 @@ fn is_selected(constraint: &ringwright_scheduler::cib::Constraint, words: &[&str
 }
 
 impl ConstraintArgs {
-    /// Lists the constraints whose XML element is `kind`, or changes the configuration by passing the words to `edit`.
+    /// Lists the constraints whose XML element is `kind`, or changes the configuration by passing
+    /// the words to `edit`.
     fn run(mut self, edit: fn(&mut Cib, &[&str], bool) -> EditResult, kind: &str) -> Outcome {
         self.configuration.take_file(&mut self.words);
         let mut words: Vec<&str> = self.words.iter().map(String::as_str).collect();
         let mut takes = |flag: &str| words.extract_if(.., |word| *word == flag).count() > 0;
         let force = takes("--force");
-        // These options of pcs are accepted and dropped: ids and expired constraints are always shown.
+        // These options of pcs are accepted and dropped: ids and expired constraints are always
+        // shown.
         takes("--full");
         takes("--all");
         if let [] | ["config" | "show" | "list", ..] = words[..] {

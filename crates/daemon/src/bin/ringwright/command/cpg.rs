@@ -1,6 +1,7 @@
 //! `ringwright cpg`: sends messages to a process group, or joins one and prints what it delivers.
 //!
-//! A process group is a named set of processes on the cluster's nodes, which all receive its messages in the same order.
+//! A process group is a named set of processes on the cluster's nodes, which all receive its
+//! messages in the same order.
 
 use std::io::{self, BufRead, Read, Write};
 use std::process::ExitCode;
@@ -47,8 +48,9 @@ Examples:
     },
     /// Join a group and print its messages and memberships, in the order that all members see
     ///
-    /// The first line is the membership that includes this process. Payloads that are not UTF-8 are shown in hexadecimal, and
-    /// control characters are escaped, so that each message takes one line and can't control the terminal.
+    /// The first line is the membership that includes this process. Payloads that are not UTF-8 are
+    /// shown in hexadecimal, and control characters are escaped, so that each message takes one
+    /// line and can't control the terminal.
     #[command(after_help = "\
 Examples:
   ringwright cpg watch times
@@ -82,7 +84,8 @@ impl Cpg {
     }
 }
 
-/// Sends standard input to the daemon, as one message for each line or with `whole` as a single message, and waits until all are delivered.
+/// Sends standard input to the daemon, as one message for each line or with `whole` as a single
+/// message, and waits until all are delivered.
 fn send(mut connection: Connection, whole: bool) -> Outcome {
     let mut input = io::stdin().lock();
     let mut number = 0_u64;

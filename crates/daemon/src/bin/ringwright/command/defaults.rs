@@ -1,5 +1,5 @@
-//! `ringwright resource defaults` and `ringwright resource op defaults`: show and change the default values of resources' meta attributes,
-//! and of operations' attributes.
+//! `ringwright resource defaults` and `ringwright resource op defaults`: show and change the
+//! default values of resources' meta attributes, and of operations' attributes.
 
 use std::io::Write;
 
@@ -13,8 +13,9 @@ use crate::text;
 
 #[derive(Debug, Args)]
 pub(super) struct Defaults {
-    /// NAME=VALUE... to set, where NAME= removes a default; `set create [id=ID] [score=SCORE] meta NAME=VALUE... [rule EXPRESSION]`,
-    /// `set update ID meta NAME=VALUE...`, `set delete ID...`; without any words, the defaults are shown
+    /// NAME=VALUE... to set, where NAME= removes a default; `set create [id=ID] [score=SCORE] meta
+    /// NAME=VALUE... [rule EXPRESSION]`, `set update ID meta NAME=VALUE...`, `set delete ID...`;
+    /// without any words, the defaults are shown
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Accepted for compatibility with pcs: ids are always shown

@@ -1,6 +1,7 @@
 //! `ringwright resource move`, `ban` and `clear`, which steer a resource to or away from a node.
 //!
-//! As in pcs, `move` and `ban` work by adding a location constraint, and `clear` removes such constraints.
+//! As in pcs, `move` and `ban` work by adding a location constraint, and `clear` removes such
+//! constraints.
 
 use std::io::Write;
 use std::time::Duration;
@@ -39,7 +40,8 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    /// Moves a resource and waits until it has moved. Removes the constraint afterwards if the resource stays without it.
+    /// Moves a resource and waits until it has moved. Removes the constraint afterwards if the
+    /// resource stays without it.
     pub(super) fn move_and_wait(mut self) -> Result<(), Failure> {
         let id = self.resource.clone();
         if self.node.iter().any(|word| word.starts_with("lifetime=")) || self.lifetime.is_some() {
@@ -100,7 +102,8 @@ impl Destination {
         Ok(())
     }
 
-    /// Adds the constraint that `edit` makes. It remains until it is cleared, or until its lifetime ends.
+    /// Adds the constraint that `edit` makes. It remains until it is cleared, or until its lifetime
+    /// ends.
     pub(super) fn add_constraint(
         mut self,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
@@ -128,13 +131,14 @@ impl Destination {
         }
     }
 
-    /// Returns true if the command is about the resource's promoted instances. As in pcs, that is so with `--promoted`, and also whenever
-    /// the resource has a promoted instance.
+    /// Returns true if the command is about the resource's promoted instances. As in pcs, that is
+    /// so with `--promoted`, and also whenever the resource has a promoted instance.
     fn applies_to_promoted(&self, cib: &Cib) -> bool {
         self.promoted || !self.current_nodes(cib, true).is_empty()
     }
 
-    /// Returns the nodes on which the resource or its members run, or with `promoted` only those with a promoted instance.
+    /// Returns the nodes on which the resource or its members run, or with `promoted` only those
+    /// with a promoted instance.
     fn current_nodes(&self, cib: &Cib, promoted: bool) -> Vec<String> {
         let found = active(cib, &Options::default()).unwrap_or_default();
         let mut current_nodes: Vec<String> = found
@@ -148,7 +152,8 @@ impl Destination {
         current_nodes
     }
 
-    /// Applies `edit` to the configuration, and returns its description of the new constraint. The constraint expires at `until`.
+    /// Applies `edit` to the configuration, and returns its description of the new constraint. The
+    /// constraint expires at `until`.
     fn apply_edit(
         &self,
         until: Option<&str>,
@@ -169,8 +174,8 @@ impl Destination {
         })
     }
 
-    /// Parses `lifetime=DURATION`, and returns the time at which the constraint expires. If no node was given, clap has taken the word for
-    /// the node.
+    /// Parses `lifetime=DURATION`, and returns the time at which the constraint expires. If no node
+    /// was given, clap has taken the word for the node.
     fn expiry(&mut self) -> Result<Option<String>, Failure> {
         let is_lifetime = |word: &mut String| word.starts_with("lifetime=");
         let word = self.node.take_if(is_lifetime).or(self.lifetime.take());

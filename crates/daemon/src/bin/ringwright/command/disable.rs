@@ -1,5 +1,5 @@
-//! The options `--safe` and `--simulate` of `ringwright resource disable`. They run the scheduler on a copy of the configuration, to see
-//! which other resources would be affected.
+//! The options `--safe` and `--simulate` of `ringwright resource disable`. They run the scheduler
+//! on a copy of the configuration, to see which other resources would be affected.
 
 use std::io::Write;
 
@@ -32,8 +32,8 @@ pub(super) struct SafetyOptions {
 }
 
 impl SafetyOptions {
-    /// Returns true if the resources should now be disabled, and false after `--simulate`, which only prints the affected resources. Fails
-    /// if `--safe` finds that others would be affected.
+    /// Returns true if the resources should now be disabled, and false after `--simulate`, which
+    /// only prints the affected resources. Fails if `--safe` finds that others would be affected.
     pub(super) fn should_proceed(
         &self,
         configuration: &Configuration,

@@ -1,6 +1,7 @@
 //! Hints for users who type a command of pcs or crmsh that `ringwright` doesn't have.
 //!
-//! `main` looks the command line up here before clap parses it, and prints the equivalent command as the error.
+//! `main` looks the command line up here before clap parses it, and prints the equivalent command
+//! as the error.
 
 /// The hint for the `resource debug-*` commands of pcs.
 const DEBUG: &str =
@@ -157,7 +158,8 @@ const EQUIVALENTS: [(&str, &str); 81] = [
     ),
 ];
 
-/// Words and options of pcs that a ringwright command lacks: the command, the word, and what to do instead.
+/// Words and options of pcs that a ringwright command lacks: the command, the word, and what to do
+/// instead.
 const OPTIONS: [(&str, &str, &str); 6] = [
     (
         "resource config",
@@ -191,7 +193,8 @@ const OPTIONS: [(&str, &str, &str); 6] = [
     ),
 ];
 
-/// Returns an error message with the equivalent command, if `words` are a known command of pcs or crmsh that doesn't exist here.
+/// Returns an error message with the equivalent command, if `words` are a known command of pcs or
+/// crmsh that doesn't exist here.
 pub(crate) fn equivalent(words: &[String]) -> Option<String> {
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let (shell, words) = match &words[..] {

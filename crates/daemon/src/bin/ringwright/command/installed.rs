@@ -1,4 +1,5 @@
-//! `ringwright resource agents` and `describe`, and the same for `stonith`: list and describe the agents that are installed on this host.
+//! `ringwright resource agents` and `describe`, and the same for `stonith`: list and describe the
+//! agents that are installed on this host.
 //!
 //! `resource create` also uses this module, to complete an agent's short name.
 

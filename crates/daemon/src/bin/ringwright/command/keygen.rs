@@ -1,4 +1,5 @@
-//! `ringwright keygen`: writes a random key for the encryption of a cluster, as `corosync-keygen` does.
+//! `ringwright keygen`: writes a random key for the encryption of a cluster, as `corosync-keygen`
+//! does.
 
 use std::fs;
 use std::io::{self, Write};
@@ -14,8 +15,8 @@ use super::Outcome;
 
 /// Generate the key that all nodes of a cluster share
 ///
-/// With `transport: knet` and encryption, every node needs the same file. Like that of corosync-keygen, it has random bytes that only
-/// its owner can read.
+/// With `transport: knet` and encryption, every node needs the same file. Like that of
+/// corosync-keygen, it has random bytes that only its owner can read.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

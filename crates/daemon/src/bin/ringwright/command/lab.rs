@@ -1,4 +1,5 @@
-//! Passes the commands that analyse and simulate clusters (`explain`, `collect`, `sim`, `decode`, `replay`, `bench`) on to `ringwright-lab`.
+//! Passes the commands that analyse and simulate clusters (`explain`, `collect`, `sim`, `decode`,
+//! `replay`, `bench`) on to `ringwright-lab`.
 //!
 //! That is a separate executable, so that production hosts needn't install it.
 

@@ -1,4 +1,5 @@
-//! `ringwright links`: asks the daemon for the state of its knet links to the other nodes, and prints it.
+//! `ringwright links`: asks the daemon for the state of its knet links to the other nodes, and
+//! prints it.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -12,8 +13,9 @@ use crate::text;
 
 /// Show the links to every other node, in the format of `corosync-cfgtool -n`
 ///
-/// Unlike corosync-cfgtool, it also lists unreachable nodes. Each side of a link decides for itself whether the link works. The exit
-/// status is 0 if all links work, and 1 if one is down or on an error.
+/// Unlike corosync-cfgtool, it also lists unreachable nodes. Each side of a link decides for itself
+/// whether the link works. The exit status is 0 if all links work, and 1 if one is down or on an
+/// error.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

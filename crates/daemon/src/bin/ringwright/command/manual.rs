@@ -1,4 +1,5 @@
-//! `ringwright manual`: generates manual pages from the definitions of the command lines of `ringwright` and `ringwrightd`.
+//! `ringwright manual`: generates manual pages from the definitions of the command lines of
+//! `ringwright` and `ringwrightd`.
 
 use std::fs;
 use std::path::PathBuf;

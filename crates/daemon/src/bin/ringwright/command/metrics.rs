@@ -1,5 +1,5 @@
-//! `ringwright metrics`: a small HTTP server that answers each scrape of Prometheus by querying the local daemon. `crate::metrics` formats
-//! the answers.
+//! `ringwright metrics`: a small HTTP server that answers each scrape of Prometheus by querying the
+//! local daemon. `crate::metrics` formats the answers.
 
 use std::convert::Infallible;
 use std::io::Write;
@@ -29,7 +29,8 @@ use crate::metrics::{self, Snapshot};
 /// The content type of Prometheus's text format.
 const FORMAT: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// A daemon that doesn't answer within this time counts as down. Prometheus must learn that before its own scrape times out.
+/// A daemon that doesn't answer within this time counts as down. Prometheus must learn that before
+/// its own scrape times out.
 const TIME_LIMIT: Duration = Duration::from_secs(1);
 
 /// A connection is closed after this time, so that idle clients can't use up the file descriptors.
@@ -40,8 +41,9 @@ const SCRAPES_MAX: usize = 4;
 
 /// Serve this node's metrics to Prometheus, by default on port 9664 of the loopback interface
 ///
-/// This process is separate from the daemon, which it queries at each scrape, so that it can't disturb the ring. Metrics that
-/// `ha_cluster_exporter` also has keep its names. There is no encryption or password: expose the port only on a trusted network.
+/// This process is separate from the daemon, which it queries at each scrape, so that it can't
+/// disturb the ring. Metrics that `ha_cluster_exporter` also has keep its names. There is no
+/// encryption or password: expose the port only on a trusted network.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -111,7 +113,8 @@ impl Metrics {
         response
     }
 
-    /// Queries the daemon. Without an answer, `ringwright_up` is 0 and all other metrics are missing.
+    /// Queries the daemon. Without an answer, `ringwright_up` is 0 and all other metrics are
+    /// missing.
     fn text(&self) -> String {
         let stats = Request::Cmap {
             stats: true,

@@ -1,6 +1,7 @@
 //! The subcommands of `ringwright`, one in each file, and the top-level `--help`.
 //!
-//! Each file has the clap definition of its command, whose doc comments are the help text, and the code that runs it.
+//! Each file has the clap definition of its command, whose doc comments are the help text, and the
+//! code that runs it.
 
 mod admin;
 mod alert;
@@ -115,7 +116,8 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-// The variants without a doc comment take their help text from the doc comment of the type that they contain.
+// The variants without a doc comment take their help text from the doc comment of the type that
+// they contain.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     Admin(admin::Admin),
@@ -138,16 +140,19 @@ pub(crate) enum Command {
     Config(config::Config),
     Events(events::Events),
     Metrics(metrics::Metrics),
-    /// Gather logs, configuration and network state from all nodes into one archive, for `explain` or a bug report
+    /// Gather logs, configuration and network state from all nodes into one archive, for `explain`
+    /// or a bug report
     #[command(disable_help_flag = true)]
     Collect(lab::LabArgs),
     Check(check::Check),
     Keygen(keygen::Keygen),
     Place(place::Place),
-    /// Explain why a cluster splits or stops, from its logs, the output of its tools, or its corosync.conf
+    /// Explain why a cluster splits or stops, from its logs, the output of its tools, or its
+    /// corosync.conf
     #[command(disable_help_flag = true)]
     Explain(lab::LabArgs),
-    /// Simulate clusters of corosync and ringwright under faults: scenarios, scripts, and sweeps over many seeds
+    /// Simulate clusters of corosync and ringwright under faults: scenarios, scripts, and sweeps
+    /// over many seeds
     #[command(disable_help_flag = true)]
     Sim(lab::LabArgs),
     /// Decode a captured ring: print every Totem datagram of a capture, and a summary

@@ -1,7 +1,8 @@
-//! `ringwright node`, which has two uses. Without a subcommand, it starts the daemon by replacing this process with `ringwrightd`.
+//! `ringwright node`, which has two uses. Without a subcommand, it starts the daemon by replacing
+//! this process with `ringwrightd`.
 //!
-//! Its subcommands change a node's entry in the resource configuration, as `pcs node` does: standby, maintenance, attributes and
-//! capacities.
+//! Its subcommands change a node's entry in the resource configuration, as `pcs node` does:
+//! standby, maintenance, attributes and capacities.
 
 use std::env;
 use std::os::unix::process::CommandExt;
@@ -33,11 +34,13 @@ Examples:
 ///
 /// At SIGTERM or SIGINT the node leaves the ring cleanly.
 ///
-/// Diagnostics for the configuration are printed on standard error. Cluster events are logged there and to the file set in
-/// `logging`. Without --name or --nodeid, the node is the nodelist entry with this host's name or one of its addresses. If the
-/// node's address is not configured on this machine yet, the node waits for it.
+/// Diagnostics for the configuration are printed on standard error. Cluster events are logged there
+/// and to the file set in `logging`. Without --name or --nodeid, the node is the nodelist entry
+/// with this host's name or one of its addresses. If the node's address is not configured on this
+/// machine yet, the node waits for it.
 ///
-/// The journal never stops the node: if it can't be written, the node logs an error and continues without it.
+/// The journal never stops the node: if it can't be written, the node logs an error and continues
+/// without it.
 ///
 /// This process becomes `ringwrightd` from the same directory, which takes the same options.
 ///

@@ -1,7 +1,8 @@
 //! Rewrites a command line in the style of pcs so that clap can parse it. `main` calls this first.
 //!
-//! pcs takes its options anywhere, and scripts such as Ansible's put them before the command's name, followed by `--`. clap wants them
-//! after the name. A few commands of pcs also have another name here.
+//! pcs takes its options anywhere, and scripts such as Ansible's put them before the command's
+//! name, followed by `--`. clap wants them after the name. A few commands of pcs also have another
+//! name here.
 
 use std::ffi::OsString;
 
@@ -39,7 +40,8 @@ const SYNONYMS: [(&str, &str); 8] = [
     ("stonith cleanup", "resource cleanup"),
 ];
 
-/// Returns the words after the program's name, with the options that precede or interrupt the command's name moved behind it.
+/// Returns the words after the program's name, with the options that precede or interrupt the
+/// command's name moved behind it.
 pub(crate) fn reorder_options(words: Vec<OsString>) -> Vec<OsString> {
     let text = |word: &OsString| word.to_string_lossy().into_owned();
     let mut words = std::collections::VecDeque::from(words);

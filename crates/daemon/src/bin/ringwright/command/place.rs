@@ -1,4 +1,5 @@
-//! `ringwright place`: the options of the command that predicts and explains where resources run. The work is done in `crate::place`.
+//! `ringwright place`: the options of the command that predicts and explains where resources run.
+//! The work is done in `crate::place`.
 
 use std::path::PathBuf;
 
@@ -11,13 +12,14 @@ use crate::place::{self, Format, PlaceSettings, StatusChange};
 
 /// Show where resources will run, the required actions and the reasons, like Pacemaker's scheduler
 ///
-/// Takes cluster information bases as written by Pacemaker (`cibadmin --query`, pe-input-*.bz2). Prints the current state of the
-/// cluster, the planned actions, each with the actions it depends on, and the resulting state. Nothing is changed.
+/// Takes cluster information bases as written by Pacemaker (`cibadmin --query`, pe-input-*.bz2).
+/// Prints the current state of the cluster, the planned actions, each with the actions it depends
+/// on, and the resulting state. Nothing is changed.
 ///
 /// Without a file, it asks the running cluster of ringwright, like `ringwright cib show`.
 ///
-/// A directory stands for the *.xml and *.xml.bz2 files in it. The options under "What if" change the status first, like
-/// `crm_simulate`; they apply to every file, in the order of this list.
+/// A directory stands for the *.xml and *.xml.bz2 files in it. The options under "What if" change
+/// the status first, like `crm_simulate`; they apply to every file, in the order of this list.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exit statuses:
@@ -49,7 +51,8 @@ pub(crate) struct Place {
     /// Print only the planned actions
     #[arg(short, long, conflicts_with_all = ["json", "dot", "why"])]
     quiet: bool,
-    /// Print one JSON object per file and line: placements, actions, graph, and with --scores the scores
+    /// Print one JSON object per file and line: placements, actions, graph, and with --scores the
+    /// scores
     #[arg(long, conflicts_with_all = ["dot", "why"])]
     json: bool,
     /// With --json: write DIR/NAME.json for each file instead
@@ -118,7 +121,8 @@ pub(crate) struct Place {
         help_heading = "What if"
     )]
     quorum: Option<Quorum>,
-    /// Current time: seconds since 1970, or a timestamp such as 2026-11-25T12:00:00Z (UTC if there is no offset)
+    /// Current time: seconds since 1970, or a timestamp such as 2026-11-25T12:00:00Z (UTC if there
+    /// is no offset)
     #[arg(long, value_name = "TIME", value_parser = place::parse_time, help_heading = "What if")]
     now: Option<i64>,
 }

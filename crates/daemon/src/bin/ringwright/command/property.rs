@@ -1,4 +1,5 @@
-//! `ringwright property`: sets and lists cluster options such as `stonith-enabled`, as `pcs property` does.
+//! `ringwright property`: sets and lists cluster options such as `stonith-enabled`, as
+//! `pcs property` does.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -51,11 +52,11 @@ struct ShowArgs {
 enum Command {
     /// Set options; NAME= without a value removes an option
     ///
-    /// Names and values are checked like in pcs. In addition to Pacemaker's options there is `ringwright-lease`, the time for which a node
-    /// may keep a floating address without quorum: `true` (derived from the ring's timeouts), a time such as 10s, or `false` for addresses
-    /// that stay when their node dies, like Pacemaker's. `ringwright-accept-two-holders=true` lets
-    /// every quorate side take addresses over without fencing, even if the other side may be
-    /// quorate too.
+    /// Names and values are checked like in pcs. In addition to Pacemaker's options there is
+    /// `ringwright-lease`, the time for which a node may keep a floating address without quorum:
+    /// `true` (derived from the ring's timeouts), a time such as 10s, or `false` for addresses that
+    /// stay when their node dies, like Pacemaker's. `ringwright-accept-two-holders=true` lets every
+    /// quorate side take addresses over without fencing, even if the other side may be quorate too.
     #[command(after_help = "Example:\n  ringwright property set stonith-enabled=false")]
     Set {
         /// Options to set
@@ -117,8 +118,9 @@ impl Property {
 }
 
 impl ShowArgs {
-    /// Prints the options. `says_list` is true if the user typed the subcommand `list`, which as in pcs prints nothing for an unknown name.
-    /// Without that subcommand an unknown name is an error, because it is more likely a mistyped command.
+    /// Prints the options. `says_list` is true if the user typed the subcommand `list`, which as in
+    /// pcs prints nothing for an unknown name. Without that subcommand an unknown name is an error,
+    /// because it is more likely a mistyped command.
     fn run(&self, says_list: bool) -> Result<(), Failure> {
         let mut pairs = property::list(&self.configuration.read()?);
         if self.defaults {

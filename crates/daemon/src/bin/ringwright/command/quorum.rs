@@ -1,6 +1,8 @@
-//! `ringwright quorum`: shows and changes the votes of the running cluster, as `corosync-quorumtool` does.
+//! `ringwright quorum`: shows and changes the votes of the running cluster, as
+//! `corosync-quorumtool` does.
 //!
-//! Its subcommand `replay` needs no daemon; it is a tool for comparing ringwright's vote counting with corosync's (`crate::histories`).
+//! Its subcommand `replay` needs no daemon; it is a tool for comparing ringwright's vote counting
+//! with corosync's (`crate::histories`).
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -14,7 +16,8 @@ use ringwright_daemon::control::{Request, report};
 use super::Outcome;
 use crate::{histories, text};
 
-/// Show votes and quorum in the format of `corosync-quorumtool -s`; change votes; replay recorded histories
+/// Show votes and quorum in the format of `corosync-quorumtool -s`; change votes; replay recorded
+/// histories
 ///
 /// The exit status is 0 if the partition is quorate, 2 if it is not, and 1 on an error.
 #[derive(Debug, Args)]
@@ -46,7 +49,8 @@ pub(crate) struct Quorum {
 enum Change {
     /// Change the expected votes of this partition, like `corosync-quorumtool -e`
     ///
-    /// Fails with `CS_ERR_INVALID_PARAM` if the members have more votes than that, or if a quorate partition would lose quorum.
+    /// Fails with `CS_ERR_INVALID_PARAM` if the members have more votes than that, or if a quorate
+    /// partition would lose quorum.
     #[command(after_help = "Example:\n  ringwright quorum expected 2")]
     Expected {
         /// Total votes of all nodes
@@ -58,8 +62,8 @@ enum Change {
     },
     /// Change the votes of a node, like `corosync-quorumtool -n NODE -v N`
     ///
-    /// Fails with `CS_ERR_INVALID_PARAM` if this partition would lose quorum, and with `CS_ERR_NAME_NOT_FOUND` for an unknown
-    /// node.
+    /// Fails with `CS_ERR_INVALID_PARAM` if this partition would lose quorum, and with
+    /// `CS_ERR_NAME_NOT_FOUND` for an unknown node.
     #[command(after_help = "Example:\n  ringwright quorum votes 3 0")]
     Votes {
         /// Id of the node
@@ -78,10 +82,12 @@ enum Change {
         #[command(flatten)]
         control: Control,
     },
-    /// Replay recorded votequorum histories of corosync, and compare every node's view after every step
+    /// Replay recorded votequorum histories of corosync, and compare every node's view after every
+    /// step
     ///
-    /// Needs no daemon. The input has one JSON object per line: seed, config, and steps with their views. `two_node` is computed as in
-    /// corosync. Prints a line for each difference, and a summary; the exit status is 1 if there is any difference.
+    /// Needs no daemon. The input has one JSON object per line: seed, config, and steps with their
+    /// views. `two_node` is computed as in corosync. Prints a line for each difference, and a
+    /// summary; the exit status is 1 if there is any difference.
     #[command(after_help = "\
 Examples:
   ringwright quorum replay scenarios.jsonl

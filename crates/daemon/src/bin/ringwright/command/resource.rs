@@ -1,7 +1,9 @@
-//! `ringwright resource`: creates, lists, changes and deletes resources, with the syntax of `pcs resource`.
+//! `ringwright resource`: creates, lists, changes and deletes resources, with the syntax of
+//! `pcs resource`.
 //!
-//! The edits themselves are in `ringwright_scheduler::cib::edit`. This module adds the checks that need an agent's metadata or the running cluster.
-//! `stonith` reuses its argument types for fence devices.
+//! The edits themselves are in `ringwright_scheduler::cib::edit`. This module adds the checks that
+//! need an agent's metadata or the running cluster. `stonith` reuses its argument types for fence
+//! devices.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -121,9 +123,11 @@ pub(super) struct Update {
 pub(super) struct CreateArgs {
     /// Id of the new resource
     id: String,
-    /// Agent of the resource: CLASS:PROVIDER:TYPE, CLASS:TYPE, or TYPE alone if only one is installed
+    /// Agent of the resource: CLASS:PROVIDER:TYPE, CLASS:TYPE, or TYPE alone if only one is
+    /// installed
     agent: String,
-    /// NAME=VALUE..., op NAME NAME=VALUE..., meta NAME=VALUE..., clone|promotable [ID] NAME=VALUE..., group NAME
+    /// NAME=VALUE..., op NAME NAME=VALUE..., meta NAME=VALUE..., clone|promotable [ID]
+    /// NAME=VALUE..., group NAME
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Add it to this group, which is created if it doesn't exist
@@ -164,8 +168,8 @@ pub(super) struct CreateArgs {
 enum Command {
     /// Create a resource
     ///
-    /// The parameters are checked against the agent's description on this host, which also provides the default timeouts of
-    /// operations.
+    /// The parameters are checked against the agent's description on this host, which also provides
+    /// the default timeouts of operations.
     /// A monitor is added if none is specified.
     #[command(after_help = "\
 Examples:
@@ -352,7 +356,8 @@ impl CreateArgs {
         self.run()
     }
 
-    /// Checks the new resource against its agent's metadata, adds it to the configuration, and warns of likely mistakes.
+    /// Checks the new resource against its agent's metadata, adds it to the configuration, and
+    /// warns of likely mistakes.
     fn run(self) -> Result<(), Failure> {
         let agent = full_name(&self.agent)?;
         let mut wanted = Create::read_as(&self.id, &agent, &self.words, self.future)?;
@@ -398,7 +403,8 @@ impl CreateArgs {
     }
 }
 
-/// Fails if an online node is waiting to be fenced. A new or newly enabled fence device would switch that node off at once.
+/// Fails if an online node is waiting to be fenced. A new or newly enabled fence device would
+/// switch that node off at once.
 fn check_no_pending_fencing(configuration: &Configuration) -> Result<(), Failure> {
     let Ok(cluster) = configuration.require_cluster() else {
         return Ok(());
@@ -552,7 +558,8 @@ impl Update {
     pub(super) fn run(&self) -> Result<(), Failure> {
         let values = &self.values;
         let id = &values.resource;
-        // `update` takes the same words as `create`, so its parser is reused. The agent given here is only a placeholder.
+        // `update` takes the same words as `create`, so its parser is reused. The agent given here
+        // is only a placeholder.
         let Create {
             params,
             operations,

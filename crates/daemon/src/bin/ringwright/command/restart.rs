@@ -1,6 +1,8 @@
-//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`: the commands for recovering a resource by hand.
+//! `ringwright resource restart`, `failcount`, `cleanup` and `refresh`: the commands for recovering
+//! a resource by hand.
 //!
-//! The daemon has no restart operation. As in pcs, a restart disables the resource, waits until it has stopped, and enables it again.
+//! The daemon has no restart operation. As in pcs, a restart disables the resource, waits until it
+//! has stopped, and enables it again.
 
 use std::io::Write;
 use std::time::Duration;
@@ -100,7 +102,8 @@ impl Restart {
         resource::set_meta(cib, id, &[("target-role".to_owned(), role)])
     }
 
-    /// Returns the number of running instances of the resources `inside`, only on the node if one is named.
+    /// Returns the number of running instances of the resources `inside`, only on the node if one
+    /// is named.
     fn running_count(&self, inside: &[String]) -> Result<usize, Failure> {
         let mut state = self.configuration.require_cluster()?.resources()?;
         if let Some(node) = &self.node {
@@ -112,7 +115,8 @@ impl Restart {
         Ok(possibly_running_count(&state, inside))
     }
 
-    /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds, or on a signal.
+    /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds,
+    /// or on a signal.
     fn poll_until(
         &self,
         poller: &mut Poller,
@@ -156,7 +160,8 @@ fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
     })
 }
 
-/// Sleeps between status queries. It turns a signal into an error, so that the caller can enable the resource again before it exits.
+/// Sleeps between status queries. It turns a signal into an error, so that the caller can enable
+/// the resource again before it exits.
 struct Poller {
     /// Runs the timer and the signal handlers.
     runtime: Runtime,
@@ -274,7 +279,8 @@ pub(super) enum Members {
 }
 
 impl Cleanup {
-    /// Asks the daemon to forget the history and the failures of the named resource and of related `members`, or of all resources.
+    /// Asks the daemon to forget the history and the failures of the named resource and of related
+    /// `members`, or of all resources.
     pub(super) fn run(mut self, members: Members) -> Result<(), Failure> {
         let words = &mut self.words;
         let place = words.iter().position(|word| word.starts_with("node="));
@@ -288,7 +294,8 @@ impl Cleanup {
         let cib = self.configuration.read()?;
         let mut resources = vec![words.pop()];
         if let [Some(id)] = &resources[..] {
-            // A deleted resource may have left failures behind, so an id that has a history needn't be configured.
+            // A deleted resource may have left failures behind, so an id that has a history needn't
+            // be configured.
             let mut left = cib.status.nodes.iter().flat_map(|node| &node.history);
             if !left.any(|history| history.id == **id) {
                 resource::check_exists(&cib, id)?;
@@ -306,15 +313,16 @@ impl Cleanup {
     }
 }
 
-/// Returns the other primitives in the outermost group or clone around a resource; with `strict`, only those inside the resource itself.
+/// Returns the other primitives in the outermost group or clone around a resource; with `strict`,
+/// only those inside the resource itself.
 fn related_primitives<'a>(cib: &'a Cib, id: &str, strict: bool) -> Vec<&'a str> {
     let mut all = cib.resources.iter();
     let outermost = all.find(|it| it.ids().contains(&base_id(id)));
     let mut ids = outermost.map(Resource::ids).unwrap_or_default();
     let all = primitives(cib);
     let is_primitive = |id: &str| all.iter().any(|(it, _)| it.attrs.id() == id);
-    // With `strict`, a primitive stands for itself alone. Any other resource is a clone, a group or the group in a clone, and so contains
-    // all of these primitives.
+    // With `strict`, a primitive stands for itself alone. Any other resource is a clone, a group or
+    // the group in a clone, and so contains all of these primitives.
     let is_alone = strict && is_primitive(base_id(id));
     ids.retain(|other| !is_alone && *other != id && is_primitive(other));
     ids

@@ -1,7 +1,7 @@
 //! `ringwright status`: shows the cluster's resources and this node's ring, once or continuously.
 //!
-//! It collects several answers from the daemon, and `crate::text` formats them. The subcommands show single parts, with the names that
-//! `pcs status` has for them.
+//! It collects several answers from the daemon, and `crate::text` formats them. The subcommands
+//! show single parts, with the names that `pcs status` has for them.
 
 use std::io::{IsTerminal, Write};
 use std::process::ExitCode;
@@ -24,17 +24,19 @@ use super::resource::ListArgs;
 use crate::configuration::{Configuration, parse_cib};
 use crate::text;
 
-/// The longest time between two updates of `--watch`. The time left on a lease changes without any event.
+/// The longest time between two updates of `--watch`. The time left on a lease changes without any
+/// event.
 const REFRESH: Duration = Duration::from_secs(1);
 
 /// Show the cluster, its nodes and resources, then this node's ring and dropped datagrams
 ///
 /// The first part has the format of `crm status` and `pcs status`.
 ///
-/// The line "Dropped" counts received datagrams that were discarded: malformed (not Totem frames), unlisted (frames from or naming nodes
-/// outside the nodelist), implausible (with numbers that no correct peer sends), rejected (from addresses outside the nodelist), too long,
-/// or undeliverable (unreadable frames from members). Lines with "Notice" name options that don't have the configured effect, such as
-/// `two_node` in a cluster of three.
+/// The line "Dropped" counts received datagrams that were discarded: malformed (not Totem frames),
+/// unlisted (frames from or naming nodes outside the nodelist), implausible (with numbers that no
+/// correct peer sends), rejected (from addresses outside the nodelist), too long, or undeliverable
+/// (unreadable frames from members). Lines with "Notice" name options that don't have the
+/// configured effect, such as `two_node` in a cluster of three.
 #[derive(Debug, Args)]
 #[command(
     args_conflicts_with_subcommands = true,
@@ -131,8 +133,8 @@ impl Part {
                 write!(anstream::stdout().lock(), "{summary}")?;
             }
             Self::Xml { configuration } => {
-                // As in `status`, use the CIB as the daemon plans with it. That marks the resources that it leaves unmanaged, and shows
-                // that lost nodes hold no leases.
+                // As in `status`, use the CIB as the daemon plans with it. That marks the resources
+                // that it leaves unmanaged, and shows that lost nodes hold no leases.
                 let cib = match configuration.require_cluster() {
                     Ok(control) => parse_cib(&control.ask(&Request::PlacedCib)?)?,
                     Err(_) => configuration.read()?,
@@ -262,7 +264,8 @@ impl Status {
         }
     }
 
-    /// Starts a thread that signals `event_sender` at each resource event, until the daemon closes the connection.
+    /// Starts a thread that signals `event_sender` at each resource event, until the daemon closes
+    /// the connection.
     fn signal_on_events(&self, event_sender: mpsc::Sender<()>) -> Option<JoinHandle<()>> {
         let mut events = self.control.connect(&Request::ResourceEvents).ok()?;
         Some(thread::spawn(move || {

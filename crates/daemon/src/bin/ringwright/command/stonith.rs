@@ -1,7 +1,8 @@
-//! `ringwright stonith`: configures fence devices and fencing levels, fences nodes, and shows the history of fencing.
+//! `ringwright stonith`: configures fence devices and fencing levels, fences nodes, and shows the
+//! history of fencing.
 //!
-//! STONITH ("shoot the other node in the head") is Pacemaker's name for fencing. Devices are resources, so most subcommands reuse those of
-//! `resource`.
+//! STONITH ("shoot the other node in the head") is Pacemaker's name for fencing. Devices are
+//! resources, so most subcommands reuse those of `resource`.
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -67,7 +68,8 @@ Examples:
     },
     /// Fence an online node: restart it, or switch it off, without stopping its resources first
     ///
-    /// This is refused if the remaining nodes would have no majority. The property `stonith-action` decides whether the node restarts.
+    /// This is refused if the remaining nodes would have no majority. The property `stonith-action`
+    /// decides whether the node restarts.
     #[command(after_help = "Example:\n  ringwright stonith fence n1")]
     Fence {
         /// Name of the node
@@ -78,8 +80,8 @@ Examples:
     },
     /// Create a fence device
     ///
-    /// The device is monitored once per minute, which fences nothing. It is refused while online nodes wait to be fenced, unless
-    /// --force is given: it would switch them off at once.
+    /// The device is monitored once per minute, which fences nothing. It is refused while online
+    /// nodes wait to be fenced, unless --force is given: it would switch them off at once.
     #[command(after_help = "\
 Example:
   ringwright stonith create power fence_apc ip=192.0.2.9 username=u password=p pcmk_host_map=\"n1:1;n2:2\"")]
@@ -137,7 +139,8 @@ Example:
     },
     /// Confirm that a lost node is powered off
     ///
-    /// The node's resources are started on other nodes immediately. Any that are still running on it will then run twice.
+    /// The node's resources are started on other nodes immediately. Any that are still running on
+    /// it will then run twice.
     #[command(after_help = "Example:\n  ringwright stonith confirm n1")]
     Confirm {
         /// Name of the node
@@ -178,7 +181,8 @@ enum Level {
     Remove {
         /// Number of the level
         level: u32,
-        /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these devices
+        /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these
+        /// devices
         #[arg(value_name = "WORD")]
         words: Vec<String>,
         // Where the configuration is: in the running cluster, or in a file.
@@ -188,7 +192,8 @@ enum Level {
     /// Remove all levels, or those of one target
     #[command(after_help = "Example:\n  ringwright stonith level clear n1")]
     Clear {
-        /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these devices
+        /// [target] TARGET, [stonith] DEVICE...: only levels of this target, or with exactly these
+        /// devices
         #[arg(value_name = "WORD")]
         words: Vec<String>,
         // Where the configuration is: in the running cluster, or in a file.
@@ -280,7 +285,8 @@ pub(crate) fn fence(control: &Control, name: &str) -> Result<(), Failure> {
         )));
     }
     let before = ended(&state);
-    // The daemon computes the times anew for each answer, so the same fencing may appear with times that differ by a second.
+    // The daemon computes the times anew for each answer, so the same fencing may appear with times
+    // that differ by a second.
     let is_news = |past: &resources::PastFencing| {
         let before = before.as_ref();
         before.is_none_or(|before| past.at > before.at + 1 || past.failure != before.failure)
@@ -313,7 +319,8 @@ pub(crate) fn fence(control: &Control, name: &str) -> Result<(), Failure> {
     }
 }
 
-/// Returns true if nothing fences the node any more, although no result was reported: it left by itself, or someone withdrew the request.
+/// Returns true if nothing fences the node any more, although no result was reported: it left by
+/// itself, or someone withdrew the request.
 fn is_over(state: &resources::Resources, name: &str) -> bool {
     let node = state.nodes.iter().find(|node| node.name == name);
     let is_wanted = node.is_some_and(|node| {
@@ -387,7 +394,8 @@ impl Level {
                 words,
                 configuration,
             } => {
-                // As in pcs, finding no level is only an error if the words began with `target` or `stonith`.
+                // As in pcs, finding no level is only an error if the words began with `target` or
+                // `stonith`.
                 let levels = Levels::read(None, &words)?;
                 configuration.change(|cib| match fencing::remove_levels(cib, &levels) {
                     0 if words.len() > 1 => Err(EditError::new("there is no such level")),

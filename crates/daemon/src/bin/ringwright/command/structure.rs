@@ -1,5 +1,5 @@
-//! The subcommands of `ringwright resource` that change how resources are organised: `group`, `clone`, `promotable`, `op`, `manage` and
-//! their opposites.
+//! The subcommands of `ringwright resource` that change how resources are organised: `group`,
+//! `clone`, `promotable`, `op`, `manage` and their opposites.
 
 use std::io::Write;
 

@@ -1,4 +1,5 @@
-//! `ringwright tag`: creates, changes and lists tags, as `pcs tag` does. A tag is one name for several resources.
+//! `ringwright tag`: creates, changes and lists tags, as `pcs tag` does. A tag is one name for
+//! several resources.
 
 use std::io::Write;
 use std::process::ExitCode;

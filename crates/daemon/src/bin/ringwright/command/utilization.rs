@@ -1,4 +1,5 @@
-//! `ringwright resource utilization`: sets and shows how much of a node's capacity, such as memory, a resource needs.
+//! `ringwright resource utilization`: sets and shows how much of a node's capacity, such as memory,
+//! a resource needs.
 //!
 //! `ringwright node attribute` and `node utilization` also use [`show`] to print their values.
 
@@ -40,7 +41,8 @@ impl Utilization {
     }
 }
 
-/// Prints values like pcs: a line for each node or resource in `owners` that has any. `wanted` selects one owner, and `name` one value.
+/// Prints values like pcs: a line for each node or resource in `owners` that has any. `wanted`
+/// selects one owner, and `name` one value.
 pub(super) fn show<'a>(
     title: &str,
     owners: impl Iterator<Item = (&'a str, &'a [NvSet])>,

@@ -1,7 +1,8 @@
-//! Checks resources and constraints for probable mistakes, such as unknown parameters or misspelt names.
+//! Checks resources and constraints for probable mistakes, such as unknown parameters or misspelt
+//! names.
 //!
-//! `cib replace`, `cib load` and `cluster cib-push` use this to refuse in a whole configuration what `resource create` and `constraint`
-//! would refuse in a single element.
+//! `cib replace`, `cib load` and `cluster cib-push` use this to refuse in a whole configuration
+//! what `resource create` and `constraint` would refuse in a single element.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -25,7 +26,8 @@ use ringwright_scheduler::cib::{
 
 use crate::describe::describe;
 
-/// Returns the errors in the elements that `after` has and `before` hasn't. Prints warnings for doubtful elements.
+/// Returns the errors in the elements that `after` has and `before` hasn't. Prints warnings for
+/// doubtful elements.
 pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failure> {
     let mut lines = Vec::new();
     let known = primitives(before);
@@ -70,7 +72,8 @@ pub(super) fn new_errors(before: &Cib, after: &Cib) -> Result<Vec<String>, Failu
     Ok(lines)
 }
 
-/// Returns an error for each misspelt option of an operation. Other unknown names may be parameters for the agent.
+/// Returns an error for each misspelt option of an operation. Other unknown names may be parameters
+/// for the agent.
 fn operation_errors(primitive: &Primitive) -> impl Iterator<Item = String> {
     let meta = primitive
         .operations
@@ -94,7 +97,8 @@ fn operation_errors(primitive: &Primitive) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns the text of an error, without its hint about `--force`. The caller adds that hint once for all errors.
+/// Returns the text of an error, without its hint about `--force`. The caller adds that hint once
+/// for all errors.
 fn error_lines(checked: EditResult) -> Option<String> {
     let text = checked.err()?.to_string();
     let lines = text.lines().filter(|line| !line.starts_with("--force"));
@@ -103,7 +107,8 @@ fn error_lines(checked: EditResult) -> Option<String> {
 
 /// Returns the primitives that can be checked.
 fn primitives(cib: &Cib) -> Vec<&Primitive> {
-    // Primitives that use a template are left out, because the template's parameters are not resolved here.
+    // Primitives that use a template are left out, because the template's parameters are not
+    // resolved here.
     let mut all = find::primitives(cib);
     all.retain(|primitive| primitive.attrs.get("template").is_none());
     all
@@ -216,7 +221,8 @@ pub(super) fn validate_with_agent(wanted: &Create) -> Result<(), Failure> {
     ))
 }
 
-/// Refuses parameters with which a floating address can't start. Other agents check their parameters themselves.
+/// Refuses parameters with which a floating address can't start. Other agents check their
+/// parameters themselves.
 pub(super) fn check_address(cib: &Cib, id: &str) -> EditResult {
     let Some(agent) = agent_of(cib, id).filter(Agent::is_address) else {
         return Ok(());

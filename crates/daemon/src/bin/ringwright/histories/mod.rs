@@ -1,7 +1,8 @@
 //! `ringwright quorum replay`: checks that ringwright counts votes exactly as corosync does.
 //!
-//! A history is a recording of real corosync nodes: a series of steps such as crashes and splits, with each node's view of the votes after
-//! each step. This module replays the steps on ringwright's quorum code, and prints each view that differs.
+//! A history is a recording of real corosync nodes: a series of steps such as crashes and splits,
+//! with each node's view of the votes after each step. This module replays the steps on
+//! ringwright's quorum code, and prints each view that differs.
 
 mod record;
 
@@ -28,7 +29,8 @@ pub(crate) struct Tally {
     pub(crate) all_agree: bool,
 }
 
-/// Replays the histories in a file, or only that of `seed` with its steps shown, and prints every difference.
+/// Replays the histories in a file, or only that of `seed` with its steps shown, and prints every
+/// difference.
 pub(crate) fn replay(
     path: &Path,
     seed: Option<u64>,
@@ -80,7 +82,8 @@ fn read(path: &Path) -> Result<impl Iterator<Item = Result<RecordedHistory, Fail
 }
 
 impl Tally {
-    /// Replays one history, prints its differences, and adds it to the tally. With `verbose`, also prints each step.
+    /// Replays one history, prints its differences, and adds it to the tally. With `verbose`, also
+    /// prints each step.
     fn play(
         &mut self,
         recorded: &RecordedHistory,

@@ -1,6 +1,7 @@
 //! Parses recorded votequorum histories, which have one JSON object on each line.
 //!
-//! The `Raw*` types mirror the JSON, and are converted to the scenario types of the quorum code, which the parent module replays.
+//! The `Raw*` types mirror the JSON, and are converted to the scenario types of the quorum code,
+//! which the parent module replays.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -198,7 +199,8 @@ struct RawView {
     wfa_status: Option<u32>,
     /// corosync's `ev_barrier`: the expected votes that were last configured or set.
     ev_barrier: Option<u32>,
-    /// The quorum notifications that a client got during the step: whether quorate, and the members.
+    /// The quorum notifications that a client got during the step: whether quorate, and the
+    /// members.
     callbacks: Vec<(BoolOrNumber, Vec<u32>)>,
 }
 
@@ -231,7 +233,8 @@ impl RecordedHistory {
     }
 }
 
-/// Formats serde's error without its line, which is always the first; the caller adds the line in the file.
+/// Formats serde's error without its line, which is always the first; the caller adds the line in
+/// the file.
 fn error_with_column(error: &serde_json::Error) -> String {
     let (message, column) = (error.to_string(), error.column());
     let why = message.strip_suffix(&format!(" at line 1 column {column}"));

@@ -1,5 +1,5 @@
-//! Finds a common mistake for `place --why`: a resource is ordered to start after a clone's promotion, but no colocation keeps it on the
-//! promoted instance's node.
+//! Finds a common mistake for `place --why`: a resource is ordered to start after a clone's
+//! promotion, but no colocation keeps it on the promoted instance's node.
 
 use std::collections::BTreeSet;
 
@@ -16,8 +16,9 @@ struct Side<'c> {
     promoted: bool,
 }
 
-/// Returns a warning for each order that starts `resource` after a promotion, if that promotion can never happen or no colocation ties the
-/// resource to the promoted instance. Constraints in `idle`, which have no effect, are ignored.
+/// Returns a warning for each order that starts `resource` after a promotion, if that promotion can
+/// never happen or no colocation ties the resource to the promoted instance. Constraints in `idle`,
+/// which have no effect, are ignored.
 pub(super) fn missing_colocations(
     cib: &Cib,
     before: &Overview,
@@ -136,7 +137,8 @@ fn colocated_pairs<'c>(cib: &'c Cib, colocation: &'c Colocation) -> Vec<[Side<'c
     members.windows(2).map(|two| [two[0], two[1]]).collect()
 }
 
-/// Returns true if a chain of colocations connects the resource `from` with the promoted instance of `to`.
+/// Returns true if a chain of colocations connects the resource `from` with the promoted instance
+/// of `to`.
 fn is_tied_to_promoted(pairs: &[[Side<'_>; 2]], from: &str, to: &str) -> bool {
     let (mut seen, mut next) = (BTreeSet::new(), vec![from]);
     while let Some(at) = next.pop() {

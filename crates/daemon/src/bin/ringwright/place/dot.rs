@@ -1,4 +1,5 @@
-//! The output of `ringwright place --dot`: the plan's steps and their dependencies, in the DOT language of graphviz.
+//! The output of `ringwright place --dot`: the plan's steps and their dependencies, in the DOT
+//! language of graphviz.
 
 use std::io::{self, Write};
 
@@ -6,7 +7,8 @@ use ringwright_scheduler::{Graph, Step};
 
 use super::graph::step_cells;
 
-/// Draws a box for each step, with arrows from the steps it depends on. Dashed steps execute nothing; fencing is red.
+/// Draws a box for each step, with arrows from the steps it depends on. Dashed steps execute
+/// nothing; fencing is red.
 pub(super) fn graph(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     writeln!(out, "digraph placement {{")?;
     writeln!(out, "  rankdir=LR;")?;

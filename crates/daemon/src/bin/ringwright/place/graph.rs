@@ -1,4 +1,5 @@
-//! Names the steps of a plan for the outputs of `ringwright place`: in plain words, and in the notation of Pacemaker's tools (`label`).
+//! Names the steps of a plan for the outputs of `ringwright place`: in plain words, and in the
+//! notation of Pacemaker's tools (`label`).
 
 use ringwright_scheduler::Step;
 

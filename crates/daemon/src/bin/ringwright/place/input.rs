@@ -1,7 +1,7 @@
 //! Reads a CIB from a file or from the running cluster, and formats errors with their position.
 //!
-//! `ringwright place` uses this, and so do all commands with `-f FILE`. A file may be XML, XML compressed with bzip2, or for `place` the
-//! text of crmsh.
+//! `ringwright place` uses this, and so do all commands with `-f FILE`. A file may be XML, XML
+//! compressed with bzip2, or for `place` the text of crmsh.
 
 use std::fs;
 use std::io::{self, Read};
@@ -90,7 +90,8 @@ pub(crate) fn cib(path: &Path) -> Result<(String, Cib), Failure> {
     from_xml(read(path, &name)?, name)
 }
 
-/// Like [`cib`], but also reads the text of `crm configure show`. That has no status, so its nodes are online and run nothing yet.
+/// Like [`cib`], but also reads the text of `crm configure show`. That has no status, so its nodes
+/// are online and run nothing yet.
 pub(super) fn cib_or_crm(path: &Path) -> Result<(String, Cib), Failure> {
     let name = name(path);
     let content = read(path, &name)?;
@@ -130,7 +131,8 @@ fn from_xml(content: Content, name: String) -> Result<(String, Cib), Failure> {
     Ok((name, parsed.cib))
 }
 
-/// Returns the running cluster's configuration and status. `options` are the command's options, for the hint in an error.
+/// Returns the running cluster's configuration and status. `options` are the command's options, for
+/// the hint in an error.
 pub(super) fn fetch_live_cib(control: &Control, options: &str) -> Result<Cib, Failure> {
     let instead = format!(
         "with Pacemaker: `cibadmin --query | ringwright place {options}-`; with a file: `ringwright place {options}FILE`"

@@ -1,4 +1,5 @@
-//! The output of `ringwright place --json`: one object for each input, with the placements, the actions and the graph of steps.
+//! The output of `ringwright place --json`: one object for each input, with the placements, the
+//! actions and the graph of steps.
 
 use ringwright_scheduler::{Active, Change, Reason, UnsupportedFeatures, Verb, active};
 use serde_json::{Value, json};
@@ -6,7 +7,8 @@ use serde_json::{Value, json};
 use super::graph::label;
 use super::{PlacedCluster, input};
 
-/// Returns placements, actions and graph, and optionally the scores and the constraints without effect.
+/// Returns placements, actions and graph, and optionally the scores and the constraints without
+/// effect.
 pub(super) fn object(
     placed: &PlacedCluster<'_>,
     scores: bool,

@@ -1,7 +1,8 @@
-//! The work behind `ringwright place`: reads a CIB (the configuration and status of a cluster), runs the scheduler on it, and prints the
-//! result.
+//! The work behind `ringwright place`: reads a CIB (the configuration and status of a cluster),
+//! runs the scheduler on it, and prints the result.
 //!
-//! The scheduler is `ringwright_scheduler`. `input` reads the files, and the other submodules each print one form of output.
+//! The scheduler is `ringwright_scheduler`. `input` reads the files, and the other submodules each
+//! print one form of output.
 
 mod colocation;
 mod dot;
@@ -138,7 +139,8 @@ pub(crate) fn run(settings: &PlaceSettings) -> Result<ExitCode, Failure> {
         }
         match place_file(settings, &options, path, index + 1 == paths.len()) {
             Ok(()) => {}
-            // A failure with status 0 means that the output was closed, so further files are pointless.
+            // A failure with status 0 means that the output was closed, so further files are
+            // pointless.
             Err(failure) if failure.status() == 0 => return Err(failure),
             Err(failure) => {
                 worst = worst.max(failure.status());
@@ -149,8 +151,8 @@ pub(crate) fn run(settings: &PlaceSettings) -> Result<ExitCode, Failure> {
     Ok(ExitCode::from(worst))
 }
 
-/// Places one file, or the running cluster, and prints the result. If `last` is true, the process is about to exit, and the memory isn't
-/// freed.
+/// Places one file, or the running cluster, and prints the result. If `last` is true, the process
+/// is about to exit, and the memory isn't freed.
 fn place_file(
     settings: &PlaceSettings,
     options: &Options,
@@ -170,7 +172,8 @@ fn place_file(
     } else {
         input::cib_or_crm(path)?
     };
-    // Pacemaker always records whether it has a watchdog. ringwright doesn't, so that is inferred from the timeout.
+    // Pacemaker always records whether it has a watchdog. ringwright doesn't, so that is inferred
+    // from the timeout.
     if cib.option("have-watchdog").is_none()
         && !cib.setting("stonith-watchdog-timeout").time().is_zero()
     {
@@ -215,14 +218,15 @@ fn place_file(
     }
     out.flush()?;
     if last {
-        // The system reclaims the memory at exit; freeing a large cluster string by string would take a tenth of the total time.
+        // The system reclaims the memory at exit; freeing a large cluster string by string would
+        // take a tenth of the total time.
         std::mem::forget((cib, placement));
     }
     Ok(())
 }
 
-/// Runs the scheduler. For a cluster that ringwright manages, it also frees steps that could never run, as ringwright's resource manager
-/// does.
+/// Runs the scheduler. For a cluster that ringwright manages, it also frees steps that could never
+/// run, as ringwright's resource manager does.
 fn plan(name: &str, cib: &Cib, options: &Options) -> Result<Placement, UnsupportedFeatures> {
     let mut placement = place(cib, options)?;
     if is_run_by_ringwright(name, cib) {

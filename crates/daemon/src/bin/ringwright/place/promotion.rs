@@ -1,4 +1,5 @@
-//! The part of `ringwright place --why` for promotable clones: which instance is promoted, and which scores and constraints decide that.
+//! The part of `ringwright place --why` for promotable clones: which instance is promoted, and
+//! which scores and constraints decide that.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -10,7 +11,8 @@ use ringwright_scheduler::{Overview, Role, active};
 use super::colocation::{is_promotable, top_level};
 use super::{GOOD, PlacedCluster, TITLE};
 
-/// Shows where the clone of `resource` is promoted, the constraints on that, and each node's values of the attributes that decide.
+/// Shows where the clone of `resource` is promoted, the constraints on that, and each node's values
+/// of the attributes that decide.
 pub(super) fn explain(
     out: &mut dyn Write,
     placed: &PlacedCluster<'_>,

@@ -1,7 +1,9 @@
-//! Proposes changes that might put a resource on a node, for `ringwright place --why RESOURCE --node NODE`.
+//! Proposes changes that might put a resource on a node, for
+//! `ringwright place --why RESOURCE --node NODE`.
 //!
-//! Each [`Remedy`] has a description, the command that an operator would type, and a function that makes the same change in a CIB.
-//! `why_not` applies them to a copy of the CIB to find out which are really needed.
+//! Each [`Remedy`] has a description, the command that an operator would type, and a function that
+//! makes the same change in a CIB. `why_not` applies them to a copy of the CIB to find out which
+//! are really needed.
 
 use std::collections::BTreeSet;
 
@@ -36,7 +38,8 @@ pub(super) struct Remedy {
     pub(super) what: String,
     /// The arguments of `pcs` or `ringwright` that make the change; `None` if no command does.
     pub(super) command: Option<String>,
-    /// True for the remedy that makes the resource prefer the node. The search lowers its score to the least that works.
+    /// True for the remedy that makes the resource prefer the node. The search lowers its score to
+    /// the least that works.
     pub(super) is_preference: bool,
     /// Makes the change in a CIB.
     edit: Edit,
@@ -99,11 +102,13 @@ fn promotion_rule(id: &str, node: &str, score: Score) -> String {
     format!("{id} rule role=Promoted score={score} '#uname' eq {node}")
 }
 
-/// Adds a location constraint; `words` are the arguments of `constraint location`, quoted for a shell.
+/// Adds a location constraint; `words` are the arguments of `constraint location`, quoted for a
+/// shell.
 fn add_location(what: String, words: String) -> Remedy {
     Remedy::new(what, &format!("constraint location {words}"), move |cib| {
         let words: Vec<&str> = words.split(' ').map(|it| it.trim_matches('\'')).collect();
-        // The resource manager adds the bans for unplugged interfaces itself, so the new constraint must not replace them.
+        // The resource manager adds the bans for unplugged interfaces itself, so the new constraint
+        // must not replace them.
         let bans: Vec<_> = cib
             .constraints
             .extract_if(.., |it| is_unplugged(it))
@@ -119,7 +124,8 @@ fn is_unplugged(constraint: &Constraint) -> bool {
     constraint.attrs().id().starts_with(UNPLUGGED_BAN)
 }
 
-/// Returns the changes that may help to put the top-level resource `outer` on `node`, the least invasive first.
+/// Returns the changes that may help to put the top-level resource `outer` on `node`, the least
+/// invasive first.
 pub(super) fn candidate_remedies(
     placed: &PlacedCluster<'_>,
     before: &Overview,
@@ -163,7 +169,8 @@ pub(super) fn candidate_remedies(
     all
 }
 
-/// Returns drastic changes, for a resource that waits for another one: deleting the bans on related resources, and then their orders.
+/// Returns drastic changes, for a resource that waits for another one: deleting the bans on related
+/// resources, and then their orders.
 pub(super) fn last_resorts(cib: &Cib, outer: &Resource) -> Vec<Remedy> {
     let ids = related_resources(cib, outer)
         .into_iter()
@@ -188,7 +195,8 @@ fn is_negative(attrs: &Attrs) -> bool {
     attrs.get("score").is_some_and(|it| it.starts_with('-'))
 }
 
-/// Returns the changes that make a node able to run resources: starting it, and ending its standby or maintenance.
+/// Returns the changes that make a node able to run resources: starting it, and ending its standby
+/// or maintenance.
 fn of_node(node: &NodeOverview) -> Vec<Remedy> {
     let name = node.name.to_string();
     let mut all = Vec::new();
@@ -241,7 +249,8 @@ fn set_option(what: &str, name: &'static str, value: &'static str) -> Remedy {
     })
 }
 
-/// Returns the changes that remove what blocks all resources in the cluster: no quorum, maintenance, `stop-all-resources`, or fencing without a device.
+/// Returns the changes that remove what blocks all resources in the cluster: no quorum,
+/// maintenance, `stop-all-resources`, or fencing without a device.
 fn of_cluster(cib: &Cib, before: &Overview) -> Vec<Remedy> {
     let mut all = Vec::new();
     if !matches!(cib.attrs.get("have-quorum"), Some("1" | "true")) {
@@ -293,7 +302,8 @@ fn related_resources<'c>(cib: &'c Cib, outer: &'c Resource) -> Vec<&'c Resource>
     found
 }
 
-/// Returns the changes to a resource itself: enabling it, managing it, restarting it in place of migrating it, and clearing its failures.
+/// Returns the changes to a resource itself: enabling it, managing it, restarting it in place of
+/// migrating it, and clearing its failures.
 fn of_resource(cib: &Cib, before: &Overview, outer: &Resource) -> Vec<Remedy> {
     let mut all = Vec::new();
     let top = outer.attrs().id().to_owned();
@@ -359,8 +369,9 @@ fn any_inside(resource: &ResourceOverview, is: fn(&ResourceOverview) -> bool) ->
     is(resource) || resource.children.iter().any(|child| any_inside(child, is))
 }
 
-/// With `symmetric-cluster=false`, resources only run where a constraint allows them. Returns such a constraint for each resource that is
-/// colocated with the wanted one, since those need the node too.
+/// With `symmetric-cluster=false`, resources only run where a constraint allows them. Returns such
+/// a constraint for each resource that is colocated with the wanted one, since those need the node
+/// too.
 fn of_opt_in(cib: &Cib, related: &[&Resource], node: &NodeOverview) -> Vec<Remedy> {
     let mut options = cib.crm_config.iter();
     let symmetric = options.find_map(|set| set.get("symmetric-cluster"));
@@ -457,7 +468,8 @@ fn delete(id: &str) -> Remedy {
     )
 }
 
-/// For each colocation behind these reasons, returns a change that moves the other resource, and one that deletes the colocation.
+/// For each colocation behind these reasons, returns a change that moves the other resource, and
+/// one that deletes the colocation.
 fn of_colocations(cib: &Cib, node: &NodeOverview, against: &[&Reason]) -> Vec<Remedy> {
     let (mut moves, mut deletions) = (Vec::new(), Vec::new());
     let mut seen = BTreeSet::new();

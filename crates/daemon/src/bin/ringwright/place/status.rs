@@ -1,4 +1,5 @@
-//! Prints a cluster's nodes and resources as tables, for the sections "Current status" and "Revised status" of `ringwright place`.
+//! Prints a cluster's nodes and resources as tables, for the sections "Current status" and "Revised
+//! status" of `ringwright place`.
 
 use std::io::{self, Write};
 
@@ -109,7 +110,8 @@ struct Row {
     style: anstyle::Style,
 }
 
-/// Adds the rows of a resource and of everything inside it. `promotable` is true inside a promotable clone.
+/// Adds the rows of a resource and of everything inside it. `promotable` is true inside a
+/// promotable clone.
 fn collect(r: &ResourceOverview, depth: usize, promotable: bool, rows: &mut Vec<Row>) {
     let indent = "  ".repeat(depth);
     let inside = promotable || r.promotable;

@@ -1,5 +1,5 @@
-//! The default output of `ringwright place`. It has four parts: the current status, the planned actions, the steps that carry them out, and
-//! the resulting status.
+//! The default output of `ringwright place`. It has four parts: the current status, the planned
+//! actions, the steps that carry them out, and the resulting status.
 
 use std::io::{self, Write};
 
@@ -14,7 +14,8 @@ use super::{BAD, CAREFUL, FAINT, GOOD, PlacedCluster, TITLE, status};
 /// How many further plans are tried to find out whether Pacemaker stays stuck.
 const PLANS_MAX: usize = 5;
 
-/// Prints all four parts, and also the scores if `scores` is set, and any constraints without effect.
+/// Prints all four parts, and also the scores if `scores` is set, and any constraints without
+/// effect.
 pub(super) fn print_all(
     out: &mut dyn Write,
     placed: &PlacedCluster<'_>,
@@ -114,7 +115,8 @@ fn reason(change: &Change) -> String {
     }
 }
 
-/// Returns the three columns of a planned action: what is done, to which resource, and on which nodes.
+/// Returns the three columns of a planned action: what is done, to which resource, and on which
+/// nodes.
 fn cells(change: &Change) -> [String; 3] {
     let node = |text: &Option<_>| text.as_ref().map(ToString::to_string);
     let (source, dest) = (node(&change.source), node(&change.dest));
@@ -189,8 +191,8 @@ fn print_steps(out: &mut dyn Write, graph: &Graph) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns true if Pacemaker's later plans get stuck as well, and end up repeating. That need not happen, because the steps that it does
-/// carry out may remove the cause.
+/// Returns true if Pacemaker's later plans get stuck as well, and end up repeating. That need not
+/// happen, because the steps that it does carry out may remove the cause.
 fn stays_stuck(graph: &Graph, cib: &Cib, options: &Options) -> bool {
     let (mut graph, mut cib) = (graph.clone(), cib.clone());
     for _ in 0..PLANS_MAX {
@@ -245,7 +247,8 @@ pub(super) fn print_stuck_steps(
     Ok(())
 }
 
-/// Returns the resource of an action with the key `ID_TASK_INTERVAL`, if that resource is unmanaged.
+/// Returns the resource of an action with the key `ID_TASK_INTERVAL`, if that resource is
+/// unmanaged.
 fn unmanaged_resource<'a>(resources: &'a [ResourceOverview], key: &str) -> Option<&'a str> {
     resources.iter().find_map(|it| {
         let is_owner = key.rsplitn(3, '_').nth(2) == Some(&*it.id);

@@ -1,5 +1,5 @@
-//! The output of `ringwright place --why RESOURCE`: each node's score and its parts, why the winning node was chosen, and what each action
-//! waits for.
+//! The output of `ringwright place --why RESOURCE`: each node's score and its parts, why the
+//! winning node was chosen, and what each action waits for.
 
 use std::io::{self, Write};
 
@@ -16,8 +16,8 @@ use super::status::condition;
 use super::text::{self, LACKS_FENCING};
 use super::{BAD, CAREFUL, FAINT, GOOD, PlacedCluster, TITLE, promotion};
 
-/// Explains a resource and its members: each node's score and its reasons, how the node was chosen, and what each action depends
-/// on.
+/// Explains a resource and its members: each node's score and its reasons, how the node was chosen,
+/// and what each action depends on.
 pub(super) fn explain(
     out: &mut dyn Write,
     placed: &PlacedCluster<'_>,

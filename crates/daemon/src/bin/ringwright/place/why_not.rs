@@ -1,7 +1,8 @@
-//! The output of `ringwright place --why RESOURCE --node NODE`: which changes would put the resource on that node.
+//! The output of `ringwright place --why RESOURCE --node NODE`: which changes would put the
+//! resource on that node.
 //!
-//! `remedy` proposes candidates. This module applies them to a copy of the CIB and runs the scheduler again, to find a small set that
-//! works.
+//! `remedy` proposes candidates. This module applies them to a copy of the CIB and runs the
+//! scheduler again, to find a small set that works.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -89,7 +90,8 @@ pub(super) fn explain(
         stuck: placed.placement.graph.stuck().len(),
     };
     if goal.holds(placed.after) {
-        // The resource runs there already. For a promotable clone, the user must then be asking about its promotion.
+        // The resource runs there already. For a promotable clone, the user must then be asking
+        // about its promotion.
         goal.promoted = is_promotable(before, outer.attrs().id());
         if !goal.promoted || goal.holds(placed.after) {
             writeln!(
@@ -134,7 +136,8 @@ pub(super) fn explain(
     Ok(())
 }
 
-/// Returns the first change that suffices, or else a minimal set that does together; empty if even all changes don't suffice.
+/// Returns the first change that suffices, or else a minimal set that does together; empty if even
+/// all changes don't suffice.
 fn search(cib: &Cib, goal: &Goal<'_>, id: &str, mut remedies: Vec<Remedy>) -> Vec<Remedy> {
     let is_enough = |remedy: &Remedy| goal.is_met_by(cib, &[remedy]);
     let preference = remedies.iter().position(|remedy| remedy.is_preference);
@@ -164,7 +167,8 @@ fn search(cib: &Cib, goal: &Goal<'_>, id: &str, mut remedies: Vec<Remedy>) -> Ve
     remedies
 }
 
-/// Returns the preference with the lowest score that suffices together with the other changes, found by binary search.
+/// Returns the preference with the lowest score that suffices together with the other changes,
+/// found by binary search.
 fn lowest_sufficient_preference(cib: &Cib, goal: &Goal<'_>, id: &str, others: &[Remedy]) -> Remedy {
     let preference = |score| preference(cib, id, goal.node, score, goal.promoted);
     let (mut low, mut high) = (0, INFINITY);

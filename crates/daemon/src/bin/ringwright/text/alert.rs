@@ -1,4 +1,5 @@
-//! Formats the alerts of a configuration for `ringwright alert config`, in the layout of `pcs alert config`.
+//! Formats the alerts of a configuration for `ringwright alert config`, in the layout of
+//! `pcs alert config`.
 
 use std::fmt::Write;
 
@@ -25,7 +26,8 @@ pub(crate) fn alerts(cib: &Cib) -> String {
     text
 }
 
-/// Appends an alert or a recipient, indented by `depth` spaces. `key` is the attribute to show beside its id.
+/// Appends an alert or a recipient, indented by `depth` spaces. `key` is the attribute to show
+/// beside its id.
 fn add(text: &mut String, depth: usize, title: &str, key: &str, element: &Element) {
     let get = |name| element.attrs.get(name);
     let (id, value) = (element.attrs.id(), get(key).unwrap_or_default());

@@ -1,5 +1,5 @@
-//! Formats the first part of `ringwright status`, in the layout of `crm status` and `pcs status`: a header, the nodes, the resources, and
-//! then leases, actions in progress and failures.
+//! Formats the first part of `ringwright status`, in the layout of `crm status` and `pcs status`: a
+//! header, the nodes, the resources, and then leases, actions in progress and failures.
 //!
 //! `why` supplies the explanation below each resource that doesn't run.
 
@@ -55,7 +55,8 @@ pub(crate) fn cluster(cluster: &ClusterView<'_>) -> Result<String, failure::Fail
     Ok(text)
 }
 
-/// Formats `ringwright status cluster`: the first part of `ringwright status`, without the resources.
+/// Formats `ringwright status cluster`: the first part of `ringwright status`, without the
+/// resources.
 pub(crate) fn summary(cluster: &ClusterView<'_>) -> Result<String, failure::Failure> {
     let header = header(cluster, &parsed(cluster.cib)?);
     Ok(format!("{TITLE}Cluster Status:{TITLE:#}\n{header}"))
@@ -409,7 +410,8 @@ impl List<'_> {
         }
     }
 
-    /// Summarises the nodes of a clone's instances; instances with additional information get their own row.
+    /// Summarises the nodes of a clone's instances; instances with additional information get their
+    /// own row.
     fn instances(&mut self, clone: &ResourceOverview, depth: usize) {
         let mut by_role: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         let mut busy: Vec<&str> = Vec::new();

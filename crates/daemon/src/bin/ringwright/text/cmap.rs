@@ -1,4 +1,5 @@
-//! Formats the keys of the configuration map for `ringwright cmap`, in the layout of `corosync-cmapctl`.
+//! Formats the keys of the configuration map for `ringwright cmap`, in the layout of
+//! `corosync-cmapctl`.
 
 use ringwright_daemon::control::report::CmapEntry;
 

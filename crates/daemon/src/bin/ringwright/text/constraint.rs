@@ -1,4 +1,5 @@
-//! Formats constraints for `ringwright constraint list` and `config`, in the layout of `pcs constraint config --full`.
+//! Formats constraints for `ringwright constraint list` and `config`, in the layout of
+//! `pcs constraint config --full`.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,7 +10,8 @@ use ringwright_scheduler::cib::{Cib, Constraint, Location, ResourceSet};
 use super::outline::{Outline, id_suffix};
 use super::rule::{format_set_attributes, format_sorted_attributes};
 
-/// Formats the output of `ringwright constraint list`; with `all`, also the titles of kinds without a constraint.
+/// Formats the output of `ringwright constraint list`; with `all`, also the titles of kinds without
+/// a constraint.
 pub(crate) fn constraints(cib: &Cib, all: bool) -> String {
     let mut text = Outline::default();
     let titles = ["Location", "Ordering", "Colocation", "Ticket"];
@@ -36,7 +38,8 @@ fn kind(constraint: &Constraint) -> usize {
 }
 
 impl Outline {
-    /// Writes constraints of one kind. Locations are grouped by resource, and constraints with sets come last.
+    /// Writes constraints of one kind. Locations are grouped by resource, and constraints with sets
+    /// come last.
     fn list(&mut self, constraints: &[&Constraint]) {
         let mut locations: BTreeMap<String, Vec<&Location>> = BTreeMap::new();
         let mut with_sets = Vec::new();
@@ -67,7 +70,8 @@ impl Outline {
         }
     }
 
-    /// Writes the location constraints of one resource: first those that name a node, then those with rules.
+    /// Writes the location constraints of one resource: first those that name a node, then those
+    /// with rules.
     fn locations(&mut self, locations: &[&Location]) {
         let is_against =
             |it: &Location| it.attrs.get("score").is_some_and(|it| it.starts_with('-'));

@@ -1,12 +1,13 @@
-//! Formats the configuration of resources for `ringwright resource config`, and the defaults, in the layout of `pcs resource config`.
+//! Formats the configuration of resources for `ringwright resource config`, and the defaults, in
+//! the layout of `pcs resource config`.
 
 use ringwright_scheduler::cib::{Attrs, Cib, NvSet, Operation, Primitive, Resource};
 
 use super::outline::Outline;
 use super::rule::format_set_attributes;
 
-/// Formats the resources with these ids. Without ids, formats all fence devices if `devices` is set, and otherwise all other resources. The
-/// error is the first id that doesn't exist.
+/// Formats the resources with these ids. Without ids, formats all fence devices if `devices` is
+/// set, and otherwise all other resources. The error is the first id that doesn't exist.
 pub(crate) fn definitions(cib: &Cib, ids: &[String], devices: bool) -> Result<String, String> {
     let mut text = Outline::default();
     if ids.is_empty() {

@@ -1,6 +1,7 @@
 //! The output of `ringwright cib diff`: a unified diff of two configurations as XML.
 //!
-//! Both are normalised first, so that the status, the versions and the order of attributes make no difference.
+//! Both are normalised first, so that the status, the versions and the order of attributes make no
+//! difference.
 
 use anstyle::{AnsiColor, Style};
 use ringwright_scheduler::cib::{Cib, Status};
@@ -48,7 +49,8 @@ pub(crate) fn difference(from: (&str, &Cib), to: (&str, &Cib)) -> String {
     unified.lines().map(colour).collect()
 }
 
-/// Returns only the configuration, with the attributes of each element sorted by name and the `id` first.
+/// Returns only the configuration, with the attributes of each element sorted by name and the `id`
+/// first.
 fn canonical(cib: &Cib) -> String {
     let mut cib = cib.clone();
     cib.status = Status::default();

@@ -1,4 +1,5 @@
-//! Formats the state of the knet links for `ringwright links`, in the layout of `corosync-cfgtool -n`.
+//! Formats the state of the knet links for `ringwright links`, in the layout of
+//! `corosync-cfgtool -n`.
 
 use std::fmt::Write;
 use std::time::Duration;

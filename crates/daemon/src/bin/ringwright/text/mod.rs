@@ -1,7 +1,8 @@
-//! Formats the output of commands: the daemon's answers and the resource configuration, as text or XML.
+//! Formats the output of commands: the daemon's answers and the resource configuration, as text or
+//! XML.
 //!
-//! The functions only build strings, which the commands in `command` print. Where corosync, pcs or Pacemaker has a tool for the same
-//! purpose, they imitate its output.
+//! The functions only build strings, which the commands in `command` print. Where corosync, pcs or
+//! Pacemaker has a tool for the same purpose, they imitate its output.
 
 mod alert;
 mod cluster;

@@ -1,6 +1,7 @@
 //! [`Outline`], a builder for nested, indented text.
 //!
-//! The listings of resources, constraints and rules are written with it; their modules add methods to it.
+//! The listings of resources, constraints and rules are written with it; their modules add methods
+//! to it.
 
 use std::fmt::Write;
 

@@ -1,4 +1,5 @@
-//! Formats the votes and the members for `ringwright quorum`, in the layout of `corosync-quorumtool -s`, so that scripts can parse either.
+//! Formats the votes and the members for `ringwright quorum`, in the layout of
+//! `corosync-quorumtool -s`, so that scripts can parse either.
 
 use std::fmt::Write;
 

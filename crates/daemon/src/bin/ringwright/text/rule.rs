@@ -1,4 +1,5 @@
-//! Formats rules, the conditions on node attributes and dates in constraints and defaults, in the layout of `pcs constraint config --full`.
+//! Formats rules, the conditions on node attributes and dates in constraints and defaults, in the
+//! layout of `pcs constraint config --full`.
 
 use ringwright_scheduler::cib::{Attrs, DateExpression, Expression, Rule};
 

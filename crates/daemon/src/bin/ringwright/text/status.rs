@@ -1,4 +1,5 @@
-//! Formats the state of the local node and its ring: the second part of `ringwright status`, and the table of `ringwright members`.
+//! Formats the state of the local node and its ring: the second part of `ringwright status`, and
+//! the table of `ringwright members`.
 //!
 //! No tool of corosync has this output, so the layout is ringwright's own.
 

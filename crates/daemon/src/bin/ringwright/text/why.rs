@@ -1,7 +1,8 @@
-//! Explains in one line why a resource doesn't run, and which command would change that. `ringwright status` shows the line below the
-//! resource.
+//! Explains in one line why a resource doesn't run, and which command would change that.
+//! `ringwright status` shows the line below the resource.
 //!
-//! The explanation combines the daemon's state with the scores from running the scheduler on the current CIB.
+//! The explanation combines the daemon's state with the scores from running the scheduler on the
+//! current CIB.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +15,8 @@ use ringwright_scheduler::{
     Role, overview, place,
 };
 
-/// Returns the explanation for each resource that doesn't run, by resource id. A clone only gets one if no instance runs, or if none is
-/// promoted.
+/// Returns the explanation for each resource that doesn't run, by resource id. A clone only gets
+/// one if no instance runs, or if none is promoted.
 pub(crate) fn reasons(cib: &Cib, snapshot: &Resources) -> BTreeMap<String, String> {
     let options = Options {
         now: i64::try_from(snapshot.now).ok(),
@@ -111,7 +112,8 @@ impl Explainer<'_> {
         all.find(is_it).is_some_and(|resource| self.runs(resource))
     }
 
-    /// Returns why a primitive doesn't run. The possible causes are tried in turn, from cluster-wide ones to those of single nodes.
+    /// Returns why a primitive doesn't run. The possible causes are tried in turn, from
+    /// cluster-wide ones to those of single nodes.
     fn why(&self, resource: &ResourceOverview) -> String {
         let id = base_id(&resource.id);
         let state = self.snapshot.resources.iter().find(|state| state.id == id);
@@ -178,8 +180,9 @@ impl Explainer<'_> {
             .unwrap_or_else(|| self.by_others(resource))
     }
 
-    /// Returns the actions in progress that the resource's start waits for. If none of them precedes the start in the plan, returns all of
-    /// them, because the next plan needs their results.
+    /// Returns the actions in progress that the resource's start waits for. If none of them
+    /// precedes the start in the plan, returns all of them, because the next plan needs their
+    /// results.
     fn awaited_actions(&self, id: &str) -> Vec<&str> {
         let steps = &self.placed.graph.steps;
         let starts = (0..steps.len()).filter(|index| {
@@ -247,15 +250,16 @@ impl Explainer<'_> {
         })
     }
 
-    /// Returns a node that waits to be fenced, with the reason why it hasn't been. It prefers a node in `maybe`, which may still run the
-    /// resource.
+    /// Returns a node that waits to be fenced, with the reason why it hasn't been. It prefers a
+    /// node in `maybe`, which may still run the resource.
     fn unfenced_node(&self, maybe: &[String]) -> Option<(&String, &String)> {
         let mut unfenced = self.snapshot.unfenced.iter();
         let holder = unfenced.clone().find(|(node, _)| maybe.contains(node));
         holder.or_else(|| unfenced.next())
     }
 
-    /// Describes for each node what prevents the resource from running there. Returns `None` if some node could run it.
+    /// Describes for each node what prevents the resource from running there. Returns `None` if
+    /// some node could run it.
     fn by_nodes(&self, id: &str) -> Option<String> {
         let mut causes: BTreeMap<(String, Option<String>), Vec<&str>> = BTreeMap::new();
         for node in &self.shown.nodes {
@@ -351,7 +355,8 @@ impl Explainer<'_> {
         score.is_some_and(|score| score.starts_with('-'))
     }
 
-    /// Returns true if `symmetric-cluster` is off, so that resources only run where a constraint allows them.
+    /// Returns true if `symmetric-cluster` is off, so that resources only run where a constraint
+    /// allows them.
     fn is_asymmetric(&self) -> bool {
         let mut sets = self.cib.crm_config.iter();
         let value = sets.find_map(|set| set.get("symmetric-cluster"));

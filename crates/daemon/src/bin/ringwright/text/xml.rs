@@ -1,4 +1,5 @@
-//! Formats the cluster like `crm_mon --output-as=xml`: a summary, the nodes, the role of each resource, attributes and failures.
+//! Formats the cluster like `crm_mon --output-as=xml`: a summary, the nodes, the role of each
+//! resource, attributes and failures.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -103,7 +104,8 @@ fn node(out: &mut String, node: &NodeOverview, running: usize) {
     );
 }
 
-/// Writes the attributes of the online nodes, except the attributes that `crm_mon` shows as failures or as a node's state.
+/// Writes the attributes of the online nodes, except the attributes that `crm_mon` shows as
+/// failures or as a node's state.
 fn attributes(out: &mut String, cib: &Cib, shown: &Overview) {
     let hidden = [
         "fail-count-",
@@ -142,7 +144,8 @@ fn failures(out: &mut String, cib: &Cib) {
             let Some(id) = entry.id.strip_suffix("_last_failure_0") else {
                 continue;
             };
-            // Pacemaker also records a probe that finds the resource running, or promoted, under this id.
+            // Pacemaker also records a probe that finds the resource running, or promoted, under
+            // this id.
             let is_probe = entry.operation == "monitor" && entry.interval_ms == 0;
             if is_probe && matches!(entry.rc, 0 | 8) {
                 continue;

@@ -1,5 +1,5 @@
-//! Interprets the parameters that say which nodes a fence device can fence ("serves"), and what the device calls them: `pcmk_host_check`,
-//! `pcmk_host_list` and `pcmk_host_map`.
+//! Interprets the parameters that say which nodes a fence device can fence ("serves"), and what the
+//! device calls them: `pcmk_host_check`, `pcmk_host_list` and `pcmk_host_map`.
 //!
 //! The parent module runs the agent; this one only parses.
 
@@ -62,8 +62,8 @@ pub(super) fn serves(parameters: &Parameters, target: &str) -> bool {
     names.any(|name| name.eq_ignore_ascii_case(target)) || port(parameters, target).is_some()
 }
 
-/// Returns the device's name for the node, from `pcmk_host_map`: `node1:1;node2:2,3`. If a node appears twice, the last entry
-/// wins.
+/// Returns the device's name for the node, from `pcmk_host_map`: `node1:1;node2:2,3`. If a node
+/// appears twice, the last entry wins.
 pub(super) fn port(parameters: &Parameters, target: &str) -> Option<String> {
     let map = parameters.get("pcmk_host_map")?;
     let (mut name, mut text) = (None, String::new());
@@ -83,7 +83,8 @@ pub(super) fn port(parameters: &Parameters, target: &str) -> Option<String> {
     }
 }
 
-/// Finishes one `name:value` pair of the map, and stores the value in `found` if the name is `target`.
+/// Finishes one `name:value` pair of the map, and stores the value in `found` if the name is
+/// `target`.
 fn finish_pair(
     name: &mut Option<String>,
     text: &mut String,
@@ -99,8 +100,9 @@ fn finish_pair(
     }
 }
 
-/// Returns the names in an agent's output for `list`: one or more per line, separated by commas or whitespace, each up to the
-/// first character that can't be part of a name. Some agents also print whether a node is on.
+/// Returns the names in an agent's output for `list`: one or more per line, separated by commas or
+/// whitespace, each up to the first character that can't be part of a name. Some agents also print
+/// whether a node is on.
 pub(super) fn parse_host_list(output: &str) -> Vec<&str> {
     let lines = output.lines().filter(|line| *line != "invalid");
     let words = lines.flat_map(|line| line.split(|c: char| c.is_whitespace() || c == ','));

@@ -1,6 +1,7 @@
 //! Builds the `name=value` lines that a fence agent reads on its standard input.
 //!
-//! They consist of the action, the target node, and the device's parameters except those that are meant for the cluster itself.
+//! They consist of the action, the target node, and the device's parameters except those that are
+//! meant for the cluster itself.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Runs fence agents by their calling convention: `name=value` lines on standard input, one process per request. Device
-//! parameters are interpreted as by Pacemaker's fencer.
+//! Runs fence agents by their calling convention: `name=value` lines on standard input, one process
+//! per request. Device parameters are interpreted as by Pacemaker's fencer.
 
 mod hosts;
 mod input;
@@ -133,7 +133,8 @@ impl FenceAgents {
         }
     }
 
-    /// Waits for a permit to use the device, which accepts `pcmk_action_limit` requests at a time; 1 by default.
+    /// Waits for a permit to use the device, which accepts `pcmk_action_limit` requests at a time;
+    /// 1 by default.
     async fn acquire_permit(&self, request: &Fencing) -> Option<OwnedSemaphorePermit> {
         let limit = request.parameters.get("pcmk_action_limit");
         let limit = limit.map_or(Ok(1), |text| text.parse::<i64>()).unwrap_or(1);

@@ -1,8 +1,8 @@
 //! Calls systemd over D-Bus. Source: org.freedesktop.systemd1(5).
 //!
-//! The calls go over the system bus, as zbus can't read the answers on systemd's own socket (`findings/zbus-systemd-private-socket.sh`).
-//! `systemctl daemon-reexec` takes systemd off the bus for a while, so a call is repeated until systemd itself answers. The caller sets the
-//! time limit.
+//! The calls go over the system bus, as zbus can't read the answers on systemd's own socket
+//! (`findings/zbus-systemd-private-socket.sh`). `systemctl daemon-reexec` takes systemd off the bus
+//! for a while, so a call is repeated until systemd itself answers. The caller sets the time limit.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -135,7 +135,8 @@ impl Systemd {
         })
     }
 
-    /// Waits until a unit is [settled](Unit::is_settled). It polls, because D-Bus signals would be lost with the connection.
+    /// Waits until a unit is [settled](Unit::is_settled). It polls, because D-Bus signals would be
+    /// lost with the connection.
     pub(super) async fn wait_until_settled(&mut self, name: &str) -> Result<Unit, Refusal> {
         let mut pause = PAUSES.0;
         loop {
@@ -227,7 +228,8 @@ impl Systemd {
                     self.connection = Some(connection);
                     return Ok(answer);
                 }
-                // An error from the bus itself means that systemd is away for the moment, so only systemd's errors and denials are final.
+                // An error from the bus itself means that systemd is away for the moment, so only
+                // systemd's errors and denials are final.
                 Err(zbus::Error::MethodError(name, text, answer))
                     if name == ACCESS_DENIED
                         || answer.header().sender().is_some_and(|it| !it.is_bus()) =>

@@ -1,11 +1,12 @@
-//! The files that tell systemd that the cluster is in charge of a unit. They are under `/run`, and so gone after a reboot.
+//! The files that tell systemd that the cluster is in charge of a unit. They are under `/run`, and
+//! so gone after a reboot.
 //!
-//! When the daemon or the host is stopped, systemd must leave the cluster's units to the cluster, which knows their constraints. Ordering
-//! them before the daemon's unit would do that, but forms a cycle with any unit that comes after
-//! the daemon, directly or not. So they are ordered before [`RESOURCES`], a unit that comes after
-//! the daemon and that no other unit waits for. systemd stops it first. Its stop asks the daemon to
-//! stop all resources, and the node stays in the ring until systemd has stopped whatever else needs
-//! it.
+//! When the daemon or the host is stopped, systemd must leave the cluster's units to the cluster,
+//! which knows their constraints. Ordering them before the daemon's unit would do that, but forms a
+//! cycle with any unit that comes after the daemon, directly or not. So they are ordered before
+//! [`RESOURCES`], a unit that comes after the daemon and that no other unit waits for. systemd
+//! stops it first. Its stop asks the daemon to stop all resources, and the node stays in the ring
+//! until systemd has stopped whatever else needs it.
 
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -14,13 +15,15 @@ use std::{fmt, fs, io};
 use crate::linux::agent::blocking::on_disk;
 use crate::linux::agent::paths::Paths;
 
-/// systemd reads drop-ins in the order of their names, and the last one wins. `systemctl edit` writes `override.conf`.
+/// systemd reads drop-ins in the order of their names, and the last one wins. `systemctl edit`
+/// writes `override.conf`.
 const NAME: &str = "zz-ringwright.conf";
 
 /// The unit that stands for all resources of this host.
 const RESOURCES: &str = "ringwright-resources.service";
 
-/// Switches systemd's own restarts off. The cluster has to count each crash, and to decide where the service starts again.
+/// Switches systemd's own restarts off. The cluster has to count each crash, and to decide where
+/// the service starts again.
 const NO_RESTARTS: &str = "[Service]\nRestart=no\n";
 
 /// A unit's drop-in, whether it exists or not.
@@ -32,7 +35,8 @@ pub(super) struct DropIn {
     daemon: String,
     /// The contents of the drop-in.
     text: String,
-    /// The contents of the unit [`RESOURCES`]. `None` in a program without a control socket, which that unit could not reach.
+    /// The contents of the unit [`RESOURCES`]. `None` in a program without a control socket, which
+    /// that unit could not reach.
     resources: Option<String>,
 }
 
@@ -64,7 +68,8 @@ impl DropIn {
         self.resources.as_ref().map(|_| RESOURCES)
     }
 
-    /// Writes the drop-in, and the unit that it names. Returns true if a file has changed, so that systemd has to reload.
+    /// Writes the drop-in, and the unit that it names. Returns true if a file has changed, so that
+    /// systemd has to reload.
     pub(super) async fn write(&self) -> io::Result<bool> {
         let this = self.clone();
         on_disk(move || {
@@ -103,7 +108,8 @@ impl fmt::Display for DropIn {
     }
 }
 
-/// Returns the contents of the unit [`RESOURCES`]. Its stop command fails if the daemon has died, which is no failure of this unit.
+/// Returns the contents of the unit [`RESOURCES`]. Its stop command fails if the daemon has died,
+/// which is no failure of this unit.
 fn resources_unit(daemon: &str, program: &Path, control: &Path) -> String {
     let (program, control) = (quoted(program), quoted(control));
     format!(
@@ -133,7 +139,8 @@ fn quoted(path: &Path) -> String {
     format!("\"{text}\"")
 }
 
-/// Writes the unit [`RESOURCES`], and makes it start with the daemon: units in maintenance outlive the daemon, and keep their drop-ins.
+/// Writes the unit [`RESOURCES`], and makes it start with the daemon: units in maintenance outlive
+/// the daemon, and keep their drop-ins.
 fn write_resources_unit(path: &Path, text: &str, daemon: &str) -> io::Result<bool> {
     let is_new = update(path, text)?;
     let wants = path.with_file_name(format!("{daemon}.wants"));
@@ -144,7 +151,8 @@ fn write_resources_unit(path: &Path, text: &str, daemon: &str) -> io::Result<boo
     }
 }
 
-/// Gives a file these contents; returns false if it had them. systemd may reload at any moment, and must not see half a file.
+/// Gives a file these contents; returns false if it had them. systemd may reload at any moment, and
+/// must not see half a file.
 fn update(path: &Path, text: &str) -> io::Result<bool> {
     if fs::read_to_string(path).is_ok_and(|found| found == text) {
         return Ok(false);

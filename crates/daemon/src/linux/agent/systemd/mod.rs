@@ -1,7 +1,7 @@
 //! Runs resources of the class `systemd`: starts, stops and checks their units.
 //!
-//! `bus` makes the calls to systemd. While the cluster runs a unit, a drop-in (`drop_in`) keeps systemd from restarting the unit or
-//! stopping it on its own.
+//! `bus` makes the calls to systemd. While the cluster runs a unit, a drop-in (`drop_in`) keeps
+//! systemd from restarting the unit or stopping it on its own.
 
 mod bus;
 mod drop_in;
@@ -20,8 +20,9 @@ use super::blocking::on_disk;
 use super::outcome::not_supported;
 use super::paths::Paths;
 
-/// Time for which a service must run before its start counts, as under Pacemaker. systemd calls most services started as soon as their
-/// process exists, and one that then dies of its configuration would be restarted on the same node for ever.
+/// Time for which a service must run before its start counts, as under Pacemaker. systemd calls
+/// most services started as soon as their process exists, and one that then dies of its
+/// configuration would be restarted on the same node for ever.
 const PROBATION: Duration = Duration::from_secs(2);
 
 /// The suffixes of unit names. Any other dot, as in `php8.2-fpm`, is part of a service's name.
@@ -78,7 +79,8 @@ pub(crate) async fn execute(paths: &Paths, action: &Action) -> Outcome {
         Ok(Err(refusal)) if refusal.is_denial() => {
             Outcome::done(ExitCode::InsufficientPrivileges).because(&refusal.to_string())
         }
-        // A refusal by systemd says nothing about the health of the machine, so the machine must not be fenced for it.
+        // A refusal by systemd says nothing about the health of the machine, so the machine must
+        // not be fenced for it.
         Ok(Err(refusal)) => {
             Outcome::failed(Execution::Error, ExitCode::Error, &refusal.to_string())
         }
@@ -113,8 +115,8 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
         return Ok(Outcome::done(ExitCode::NotInstalled).because(&reason));
     }
     take_charge(systemd, drop_in).await;
-    // Without this, earlier starts by the cluster would count towards systemd's own start limit. systemd refuses the call for a unit that
-    // it has unloaded, which is harmless.
+    // Without this, earlier starts by the cluster would count towards systemd's own start limit.
+    // systemd refuses the call for a unit that it has unloaded, which is harmless.
     let _ = systemd.reset_failed(id).await;
     systemd.queue("StartUnit", id, "replace").await?;
     let mut started = systemd.wait_until_settled(id).await?;
@@ -135,13 +137,13 @@ async fn start(systemd: &mut Systemd, unit: Unit, drop_in: &DropIn) -> Result<Ou
 
 /// Removes a unit's drop-in, stops the unit, and waits until it is inactive.
 async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Outcome, Refusal> {
-    // A restart of the daemon also restarts the units that require it. That job would run as soon as the drop-in is gone, so a stop
-    // takes its place first. A refusal shows again below.
+    // A restart of the daemon also restarts the units that require it. That job would run as soon
+    // as the drop-in is gone, so a stop takes its place first. A refusal shows again below.
     if !unit.is_settled() {
         let _ = systemd.queue("StopUnit", &unit.id, "replace").await;
     }
-    // The drop-in must go first. While the daemon or the host is being stopped, it makes the unit's stop wait for the cluster, which in
-    // turn waits for the unit.
+    // The drop-in must go first. While the daemon or the host is being stopped, it makes the unit's
+    // stop wait for the cluster, which in turn waits for the unit.
     let is_released = match drop_in.remove().await {
         Ok(false) => true,
         Ok(true) => systemd.reload().await.is_ok(),
@@ -168,7 +170,8 @@ async fn stop(systemd: &mut Systemd, unit: &Unit, drop_in: &DropIn) -> Result<Ou
     Ok(Outcome::done(ExitCode::Ok))
 }
 
-/// Checks whether a unit is active. With `drop_in`, an active unit also gets its drop-in, in case the cluster did not start it itself.
+/// Checks whether a unit is active. With `drop_in`, an active unit also gets its drop-in, in case
+/// the cluster did not start it itself.
 async fn monitor(
     systemd: &mut Systemd,
     mut unit: Unit,

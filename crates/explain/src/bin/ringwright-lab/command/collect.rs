@@ -10,14 +10,17 @@ use ringwright_explain::collect::{Options, archive_name, collect};
 
 use super::Outcome;
 
-/// Gather logs, configuration and network state from all nodes into one archive, for `explain` or a bug report
+/// Gather logs, configuration and network state from all nodes into one archive, for `explain` or a
+/// bug report
 ///
-/// Run it as root on any node of a corosync or ringwright cluster, best while the fault lasts. It reaches the other nodes of the nodelist
-/// through your own `ssh`, which must log in without a question, and needs nothing installed there. Nodes that it can't reach are reported.
+/// Run it as root on any node of a corosync or ringwright cluster, best while the fault lasts. It
+/// reaches the other nodes of the nodelist through your own `ssh`, which must log in without a
+/// question, and needs nothing installed there. Nodes that it can't reach are reported.
 ///
-/// It changes nothing on the nodes, and sends a few pings between them. The archive has no key files and no parameters of resources. The
-/// configured passwords, and values that are named like passwords, are removed from the rest. Other secrets in a log can't be recognised,
-/// so read the files before you share them. They have host names and addresses.
+/// It changes nothing on the nodes, and sends a few pings between them. The archive has no key
+/// files and no parameters of resources. The configured passwords, and values that are named like
+/// passwords, are removed from the rest. Other secrets in a log can't be recognised, so read the
+/// files before you share them. They have host names and addresses.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exit statuses:

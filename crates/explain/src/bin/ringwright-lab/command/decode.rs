@@ -1,6 +1,7 @@
 //! The command `ringwright decode`, which prints the Totem traffic in a packet capture.
 //!
-//! The decoding is in `ringwright_explain::trace::decode`; this module filters the records and prints them.
+//! The decoding is in `ringwright_explain::trace::decode`; this module filters the records and
+//! prints them.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -14,12 +15,13 @@ use super::Outcome;
 
 /// Decode a captured ring: print every Totem datagram of a capture, and a summary
 ///
-/// Each line is a datagram: seconds since the first frame, frame number, source and destination, type, fields. Sequence numbers
-/// and ring ids are hexadecimal, as in corosync's output. A packet that completes messages is followed by them; messages are
-/// reassembled per sender.
+/// Each line is a datagram: seconds since the first frame, frame number, source and destination,
+/// type, fields. Sequence numbers and ring ids are hexadecimal, as in corosync's output. A packet
+/// that completes messages is followed by them; messages are reassembled per sender.
 ///
-/// Messages over knet are shown the same way, once for each receiver. Without the ring's key, encrypted ones show only who sends how
-/// much to whom. The summary ends with the pings that got no pong: the links that failed.
+/// Messages over knet are shown the same way, once for each receiver. Without the ring's key,
+/// encrypted ones show only who sends how much to whom. The summary ends with the pings that got no
+/// pong: the links that failed.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:

@@ -7,24 +7,30 @@ use ringwright_explain::{ExplainArgs, Implementations};
 
 use super::Outcome;
 
-/// Explain why a cluster splits or stops, from its logs, the output of its tools, or its corosync.conf
+/// Explain why a cluster splits or stops, from its logs, the output of its tools, or its
+/// corosync.conf
 ///
-/// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is, and why. Unless it is certain, the
-/// check tells the cause from the next best. It explains what is wrong now, or else the latest incident.
+/// The answer has five lines: the most likely cause, how to check it, what to do, how sure it is,
+/// and why. Unless it is certain, the check tells the cause from the next best. It explains what is
+/// wrong now, or else the latest incident.
 ///
-/// Without files, it first gathers the evidence from all nodes, as `ringwright collect` does. That gives the best answers.
+/// Without files, it first gathers the evidence from all nodes, as `ringwright collect` does. That
+/// gives the best answers.
 ///
-/// Otherwise, give what you have, from one node or from all: corosync's log or journal, the output of `corosync-quorumtool`,
-/// `corosync-cfgtool`, `corosync-cmapctl`, `crm_mon`, `pcs status` or `pvecm status`, a directory, or the archive of `crm report` or
-/// `sos report`. Each is recognised by itself, and one file may hold the output of several.
+/// Otherwise, give what you have, from one node or from all: corosync's log or journal, the output
+/// of `corosync-quorumtool`, `corosync-cfgtool`, `corosync-cmapctl`, `crm_mon`, `pcs status` or
+/// `pvecm status`, a directory, or the archive of `crm report` or `sos report`. Each is recognised
+/// by itself, and one file may hold the output of several.
 ///
-/// From a corosync.conf alone, the cluster is simulated under every class of fault that is known to split clusters. Give one file,
-/// or those of all nodes: then each node uses its own, matched by `bindnetaddr`, by file name, or by position. The same question
-/// always has the same answer. Given files, the command doesn't resolve names or access any machine.
+/// From a corosync.conf alone, the cluster is simulated under every class of fault that is known to
+/// split clusters. Give one file, or those of all nodes: then each node uses its own, matched by
+/// `bindnetaddr`, by file name, or by position. The same question always has the same answer. Given
+/// files, the command doesn't resolve names or access any machine.
 ///
-/// A symptom is one of alone=NODE, dead=NODE, apart, split-brain and no-quorum. NODE is a name, an address or an id; a name such
-/// as master2 that no node has means the second node. Symptoms are assumed to be intermittent, as they are in most splits that
-/// need an explanation; use --steady if the symptom always occurs.
+/// A symptom is one of alone=NODE, dead=NODE, apart, split-brain and no-quorum. NODE is a name, an
+/// address or an id; a name such as master2 that no node has means the second node. Symptoms are
+/// assumed to be intermittent, as they are in most splits that need an explanation; use --steady if
+/// the symptom always occurs.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exit statuses:
@@ -45,10 +51,12 @@ Examples:
   ringwright explain --capture split.pcap --key /etc/corosync/authkey")]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub(crate) struct Explain {
-    /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input [default: collect from all nodes]
+    /// Logs, outputs, a capture, directories, archives, corosync.conf; `-` for standard input
+    /// [default: collect from all nodes]
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Explain the incident nearest to this time, not the latest: `Dec 20 08:07`, `2026-12-20 08:07` or `08:07`
+    /// Explain the incident nearest to this time, not the latest: `Dec 20 08:07`,
+    /// `2026-12-20 08:07` or `08:07`
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
     /// The observed symptom
@@ -57,10 +65,12 @@ pub(crate) struct Explain {
     /// The symptom always occurs, not only sometimes
     #[arg(long, requires = "symptom")]
     steady: bool,
-    /// Implementation to simulate: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7, ringwright, or all
+    /// Implementation to simulate: corosync-2.3.3, corosync-2.4.3, corosync-3.1.7, ringwright, or
+    /// all
     #[arg(long = "as", value_name = "PROGRAM", default_value = "corosync-3.1.7")]
     implementation: Implementations,
-    /// Schedules per class of fault [default: 40 for up to three nodes, fewer for more nodes or if the outcome is certain]
+    /// Schedules per class of fault [default: 40 for up to three nodes, fewer for more nodes or if
+    /// the outcome is certain]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     seeds: Option<u64>,
     /// Show every detail: facts, all causes, their shortest schedules, and the remedies with proof
@@ -69,8 +79,8 @@ pub(crate) struct Explain {
     /// List every warning in the logs, instead of counting them
     #[arg(long)]
     all: bool,
-    /// Capture of the split in pcap or pcapng format: shows which causes it supports or rules out. With --symptom, those that it rules out are
-    /// listed last
+    /// Capture of the split in pcap or pcapng format: shows which causes it supports or rules out.
+    /// With --symptom, those that it rules out are listed last
     #[arg(long, value_name = "FILE", conflicts_with = "journal")]
     capture: Option<PathBuf>,
     /// Key of the captured ring, if it is encrypted [default: `authkey` beside corosync.conf]
@@ -82,7 +92,8 @@ pub(crate) struct Explain {
     /// Print one JSON object
     #[arg(long)]
     json: bool,
-    /// Write an HTML page with the full answer; with a corosync.conf, also a timeline for each cause
+    /// Write an HTML page with the full answer; with a corosync.conf, also a timeline for each
+    /// cause
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
 }

@@ -1,6 +1,7 @@
 //! The command line of `ringwright-lab`.
 //!
-//! Each submodule defines the options of one command, and runs it. The doc comments on these types are the text of `--help`.
+//! Each submodule defines the options of one command, and runs it. The doc comments on these types
+//! are the text of `--help`.
 
 mod bench;
 mod collect;

@@ -1,6 +1,7 @@
 //! The command `ringwright replay`, which replays a node's journal and prints what happened.
 //!
-//! The replay is in `ringwright_explain::trace::journal`; this module selects the level of detail, and writes the page or picture.
+//! The replay is in `ringwright_explain::trace::journal`; this module selects the level of detail,
+//! and writes the page or picture.
 
 use std::fs::File;
 use std::io::Write;
@@ -20,12 +21,13 @@ use super::Outcome;
 
 /// Replay a node's journal and show what happened
 ///
-/// Feeds the recorded inputs to the same protocol core, at the same times, and compares the result with the recording: a digest
-/// of the outputs at intervals, and the full state at the start of each part of the journal. Shows rings, quorum, protocol phases,
-/// dropped datagrams and events around the node, by its host's clock and by the node's own time in seconds.
+/// Feeds the recorded inputs to the same protocol core, at the same times, and compares the result
+/// with the recording: a digest of the outputs at intervals, and the full state at the start of
+/// each part of the journal. Shows rings, quorum, protocol phases, dropped datagrams and events
+/// around the node, by its host's clock and by the node's own time in seconds.
 ///
-/// FILE stands for all parts of the journal, including FILE.N; FILE.N stands for that part alone. If older parts were deleted,
-/// the replay starts from the snapshot in the oldest remaining part.
+/// FILE stands for all parts of the journal, including FILE.N; FILE.N stands for that part alone.
+/// If older parts were deleted, the replay starts from the snapshot in the oldest remaining part.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Exit statuses:
@@ -43,7 +45,8 @@ pub(crate) struct Replay {
     /// Journals, or single parts of them
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
-    /// Also show groups, operator calls and marks; if repeated, every datagram, deadline and message
+    /// Also show groups, operator calls and marks; if repeated, every datagram, deadline and
+    /// message
     #[arg(short, long, action = clap::ArgAction::Count)]
     verbose: u8,
     /// Print one JSON object per line; the last one is {"summary": …}
@@ -66,7 +69,8 @@ impl Replay {
                 Failure::with_status(2, format!("{}: {error}", file.display()))
             })?);
         }
-        // Check this before printing anything: unreadable files can't be part of a replay or a picture.
+        // Check this before printing anything: unreadable files can't be part of a replay or a
+        // picture.
         for file in &files {
             File::open(file)
                 .map_err(|error| Failure::with_status(2, format!("{}: {error}", file.display())))?;

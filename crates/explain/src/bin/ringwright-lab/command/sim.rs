@@ -1,4 +1,5 @@
-//! The options and help texts of `ringwright sim` and its subcommands. The module `crate::sim` does the work.
+//! The options and help texts of `ringwright sim` and its subcommands. The module `crate::sim` does
+//! the work.
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -14,9 +15,11 @@ use ringwright_sims::{Step, Turmoil};
 use super::Outcome;
 use crate::sim::{self, OutputOptions, Shard};
 
-/// Simulate clusters of corosync and ringwright under faults: scenarios, scripts, and sweeps over many seeds
+/// Simulate clusters of corosync and ringwright under faults: scenarios, scripts, and sweeps over
+/// many seeds
 ///
-/// Everything runs in virtual time within this process. A seed always gives exactly the same result.
+/// Everything runs in virtual time within this process. A seed always gives exactly the same
+/// result.
 #[derive(Debug, Args)]
 #[command(
     arg_required_else_help = true,
@@ -57,7 +60,8 @@ enum Action {
 /// Run one seed, and show the events, the result, the losses, and whether the result was expected
 ///
 /// A script consists of lines, or parts separated by `;`, each with a time and a command:
-/// `0s start 1; 0s start 2; 10s cut 1 <> 2; 20s heal`. `ringwright sim commands` describes all commands.
+/// `0s start 1; 0s start 2; 10s cut 1 <> 2; 20s heal`. `ringwright sim commands` describes all
+/// commands.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Examples:
@@ -73,11 +77,13 @@ struct Run {
 
 /// Run many seeds on all cores, and count the results
 ///
-/// With --shard I/N, only the I-th of N parts of the seeds is run; `merge` combines the results of all parts.
+/// With --shard I/N, only the I-th of N parts of the seeds is run; `merge` combines the results of
+/// all parts.
 ///
-/// In a job array, --shard auto/N determines I. With Slurm, I is the task id, so ids must go from 1 to N, and a failed task can
-/// be repeated by its id alone, with `sbatch --array=5`. Kubernetes numbers the completions of an Indexed Job from 0: the first runs
-/// part 1. Plain --shard auto also takes N from Slurm; the ids may then start at 0 and have steps, but this only works while the
+/// In a job array, --shard auto/N determines I. With Slurm, I is the task id, so ids must go from 1
+/// to N, and a failed task can be repeated by its id alone, with `sbatch --array=5`. Kubernetes
+/// numbers the completions of an Indexed Job from 0: the first runs part 1. Plain --shard auto also
+/// takes N from Slurm; the ids may then start at 0 and have steps, but this only works while the
 /// whole array is run.
 ///
 /// Ctrl-C stops the sweep early, shows the results so far, and writes no files.
@@ -95,8 +101,8 @@ struct Sweep {
     /// First seed, and the seed after the last
     #[arg(long, value_name = "FROM..TO", value_parser = range)]
     seeds: std::ops::Range<u64>,
-    /// Count the output of the tools at this time [default: just before the repair if a scenario ends with one, otherwise at the
-    /// end]
+    /// Count the output of the tools at this time [default: just before the repair if a scenario
+    /// ends with one, otherwise at the end]
     #[arg(long, value_name = "SECONDS", value_parser = seconds)]
     at: Option<Duration>,
     /// Run only this part: I/N with I from 1 to N, auto, or auto/N
@@ -111,7 +117,8 @@ struct Sweep {
 
 /// Combine the results of a sweep's parts
 ///
-/// Needs every part exactly once, from the same sweep by the same version. The output is the same as for a sweep in one piece.
+/// Needs every part exactly once, from the same sweep by the same version. The output is the same
+/// as for a sweep in one piece.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:

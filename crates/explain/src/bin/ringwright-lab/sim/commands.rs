@@ -1,4 +1,5 @@
-//! `ringwright sim commands`: prints the reference of the commands that a simulation script may contain.
+//! `ringwright sim commands`: prints the reference of the commands that a simulation script may
+//! contain.
 
 use std::io::{self, Write};
 

@@ -1,6 +1,7 @@
 //! `ringwright sim merge`: combines the result files of a sweep that was run in parts.
 //!
-//! It refuses parts that are missing, duplicated or from different sweeps, because the totals would be wrong.
+//! It refuses parts that are missing, duplicated or from different sweeps, because the totals would
+//! be wrong.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

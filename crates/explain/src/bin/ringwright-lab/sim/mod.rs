@@ -1,7 +1,7 @@
 //! The implementation of `ringwright sim`, on top of the simulator in `ringwright_sims`.
 //!
-//! A [`Subject`] says what to simulate. The crate `ringwright-run` shows one seed of it, `sweep` counts the outcomes of many seeds, and
-//! `merge` combines sweeps that ran on several machines.
+//! A [`Subject`] says what to simulate. The crate `ringwright-run` shows one seed of it, `sweep`
+//! counts the outcomes of many seeds, and `merge` combines sweeps that ran on several machines.
 
 mod commands;
 mod list;

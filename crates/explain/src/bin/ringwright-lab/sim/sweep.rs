@@ -1,6 +1,7 @@
 //! `ringwright sim sweep`: runs a range of seeds on all cores, and counts their outcomes.
 //!
-//! Threads take chunks of seeds from a shared counter, and their summaries are merged at the end. The module `tally` shows the result.
+//! Threads take chunks of seeds from a shared counter, and their summaries are merged at the end.
+//! The module `tally` shows the result.
 
 use std::io::Write;
 use std::num::NonZeroUsize;
@@ -112,7 +113,8 @@ fn bar(length: u64) -> ProgressBar {
 
 /// Runs all threads until they finish or Ctrl-C is pressed; also returns true if it was pressed.
 fn run(work: &Arc<SharedProgress>, jobs: usize) -> Result<(Summary, bool), Failure> {
-    // A panic in a simulated node is counted as a result with its message, so it must not be printed as well.
+    // A panic in a simulated node is counted as a result with its message, so it must not be
+    // printed as well.
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let (all_done, done) = oneshot::channel();
@@ -141,7 +143,8 @@ fn run(work: &Arc<SharedProgress>, jobs: usize) -> Result<(Summary, bool), Failu
     Ok((summary, interrupted?))
 }
 
-/// Waits until the sweep is done or Ctrl-C is pressed. In the second case it sets `stop` and returns true.
+/// Waits until the sweep is done or Ctrl-C is pressed. In the second case it sets `stop` and
+/// returns true.
 fn until_done(done: oneshot::Receiver<()>, stop: &AtomicBool) -> Result<bool, Failure> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()

@@ -1,4 +1,5 @@
-//! The result of a sweep, or of one part of it: its file format, and its presentation as a table or an HTML page.
+//! The result of a sweep, or of one part of it: its file format, and its presentation as a table or
+//! an HTML page.
 //!
 //! The modules `sweep` and `merge` both produce a [`Part`]; a whole sweep is part 1 of 1.
 
@@ -84,7 +85,8 @@ impl Part {
             .map_err(|error| unusable(&format_args!("not a sweep result: {error}")))
     }
 
-    /// Shows the results in all requested formats; the exit status tells whether they were as expected.
+    /// Shows the results in all requested formats; the exit status tells whether they were as
+    /// expected.
     pub(super) fn show(&self, output: &OutputOptions) -> Outcome {
         let json = serde_json::json!(self).to_string() + "\n";
         let mut out = anstream::stdout().lock();
@@ -181,7 +183,8 @@ impl Part {
         outcomes
     }
 
-    /// Returns a page with the distribution, and a timeline of one seed for each of the most frequent results.
+    /// Returns a page with the distribution, and a timeline of one seed for each of the most
+    /// frequent results.
     fn page(&self) -> Result<Page, Failure> {
         let Range { start, end } = self.seeds;
         let subject = &self.subject;

@@ -1,7 +1,8 @@
 //! Clues: observations in logs that speak for or against a cause.
 //!
-//! Each [`Clue`] is evaluated for one suspected node, and returns the log line that shows it. The module `suspects` gives each clue a
-//! weight for each cause, and `weigh` adds up the weights. In the clues' texts, "it" is the suspected node.
+//! Each [`Clue`] is evaluated for one suspected node, and returns the log line that shows it. The
+//! module `suspects` gives each clue a weight for each cause, and `weigh` adds up the weights. In
+//! the clues' texts, "it" is the suspected node.
 
 mod retransmits;
 
@@ -55,7 +56,8 @@ const fn of_ring(says: &'static str, find: fn(&IncidentView<'_>, u32) -> Option<
     }
 }
 
-// --- which node ------------------------------------------------------------------------------------------------------------
+// --- which
+// node ------------------------------------------------------------------------------------------------------------
 
 /// The node is an end of every broken link, and these links lead to several peers.
 pub(super) const HUB: Clue = of_node("All broken links end at it", |view, node| {
@@ -86,7 +88,8 @@ pub(super) const OTHERS_BROKEN: Clue =
             .map(|it| it.entry.place)
     });
 
-/// The membership changes single out this node more often than any other; without such changes, the tools show only it as missing.
+/// The membership changes single out this node more often than any other; without such changes, the
+/// tools show only it as missing.
 pub(super) const OUTSIDE: Clue = of_node("The others have lost it", |view, node| {
     let mut votes: BTreeMap<u32, Vec<Place>> = BTreeMap::new();
     for log in &view.logs {
@@ -115,15 +118,17 @@ pub(super) const OUTSIDE: Clue = of_node("The others have lost it", |view, node|
 
 /// Infers which node requests retransmissions, and returns it with a line that shows the requests.
 ///
-/// The token carries a request from the node that lacks a message to the next node that has it, and every node on the way logs the request.
-/// So the requester precedes, in ring order, the node that logs requests when the others don't.
+/// The token carries a request from the node that lacks a message to the next node that has it, and
+/// every node on the way logs the request. So the requester precedes, in ring order, the node that
+/// logs requests when the others don't.
 fn requester(view: &IncidentView<'_>) -> Option<(u32, Place)> {
     let logs = view.logs.iter().filter(|it| !it.host.log.is_empty());
     let counts: Vec<_> = logs
         .map(|log| (log.id, log.retransmit_requests()))
         .collect();
     let (_, most) = counts.iter().max_by_key(|(_, lists)| lists.len())?;
-    // Once a message is stuck, all nodes log requests sooner or later. Then only those count that logged them first.
+    // Once a message is stuck, all nodes log requests sooner or later. Then only those count that
+    // logged them first.
     let firsts = counts.iter().filter_map(|(_, lists)| lists.first());
     let stuck = run_of(view, UNANSWERED_MIN)
         .and_then(|_| firsts.min_by(|one, other| time(one.0).total_cmp(&time(other.0))));
@@ -134,10 +139,12 @@ fn requester(view: &IncidentView<'_>) -> Option<(u32, Place)> {
         None => lists.len() * 3 > most.len().min(30),
     });
     let next = match (&loud[..], &quiet[..]) {
-        // One log alone says nothing about a stuck message, because every node logs the requests for it.
+        // One log alone says nothing about a stuck message, because every node logs the requests
+        // for it.
         ([(next, _)], []) if most.len() >= 5 && stuck.is_none() => next,
         ([(next, _)], [_, ..]) => next,
-        // All nodes lack the messages of one sender, so each request travels around the ring until it reaches that sender.
+        // All nodes lack the messages of one sender, so each request travels around the ring until
+        // it reaches that sender.
         ([_, _, ..], [(next, _)]) if counts.len() == view.case.nodes.len() => next,
         _ => return None,
     };
@@ -170,7 +177,8 @@ pub(super) const ANOTHER_ASKS: Clue = of_node(
     },
 );
 
-// --- its own log -----------------------------------------------------------------------------------------------------------
+// --- its own
+// log -----------------------------------------------------------------------------------------------------------
 
 /// Returns true if the loss left the logging node in a ring by itself.
 fn is_alone(loss: &Loss<'_>) -> bool {
@@ -206,7 +214,8 @@ pub(super) const RUNS_ALONE: Clue =
         in_log.map(|it| it.entry.place).or_else(in_tools)
     });
 
-/// Returns the node's first logged problem from shortly before the others noticed its absence, and its delay after that, in seconds.
+/// Returns the node's first logged problem from shortly before the others noticed its absence, and
+/// its delay after that, in seconds.
 fn first_reaction<'a>(view: &IncidentView<'a>, node: u32) -> Option<(&'a Entry, f64)> {
     let (log, alarm) = (view.log(node)?, view.absence_noticed_at(node));
     let before_restart = log.entries.iter().take_while(|it| {
@@ -228,7 +237,8 @@ pub(super) const NOTICES: Clue = of_node(
     },
 );
 
-/// The node logged its first problem well after the others, which suggests that it wasn't running in between.
+/// The node logged its first problem well after the others, which suggests that it wasn't running
+/// in between.
 pub(super) const LATE: Clue = of_node(
     "It noticed the trouble long after the others",
     |view, node| {
@@ -310,7 +320,8 @@ pub(super) const NO_DAEMON: Clue = of_node("Its tools find no corosync", |view, 
     })
 });
 
-/// Returns the pauses that the node logged, each with its length in seconds. Messages in quick succession count as one pause.
+/// Returns the pauses that the node logged, each with its length in seconds. Messages in quick
+/// succession count as one pause.
 pub(super) fn pauses<'a>(view: &IncidentView<'a>, node: u32) -> Vec<(&'a Entry, f64)> {
     let entries = view.log(node).into_iter().flat_map(|log| &log.entries);
     let mut all: Vec<_> = entries
@@ -334,7 +345,8 @@ pub(super) const PAUSED_ONCE: Clue =
         let [(pause, _)] = pauses(view, node)[..] else {
             return None;
         };
-        // An excerpt may begin with the last of many pauses, so the log must show a healthy ring before the pause.
+        // An excerpt may begin with the last of many pauses, so the log must show a healthy ring
+        // before the pause.
         let last = view
             .log(node)?
             .host
@@ -369,7 +381,8 @@ pub(super) const ALL_PAUSED: Clue = of_ring("Their processes were not scheduled"
     Some(paused_together(view).get(1)?.1)
 });
 
-/// Returns the longest pause, and the pauses of other nodes that were at the same time and at least half as long: node, line and seconds.
+/// Returns the longest pause, and the pauses of other nodes that were at the same time and at least
+/// half as long: node, line and seconds.
 pub(super) fn paused_together(view: &IncidentView<'_>) -> Vec<(u32, Place, f64)> {
     let longest = |log: &HostLog<'_>| {
         let (entry, seconds) = pauses(view, log.id)
@@ -428,7 +441,8 @@ pub(super) const GAVE_UP: Clue = of_node("It gave up waiting for messages", |vie
     )
 });
 
-// --- the others' logs ------------------------------------------------------------------------------------------------------
+// --- the others'
+// logs ------------------------------------------------------------------------------------------------------
 
 /// The node's host refused packets, so the machine is up.
 pub(super) const REFUSED: Clue = of_node(
@@ -441,7 +455,8 @@ pub(super) const REFUSED: Clue = of_node(
     },
 );
 
-/// Another node logged that the node rejoined within [`SHORT`] seconds, or that a link to it came up again.
+/// Another node logged that the node rejoined within [`SHORT`] seconds, or that a link to it came
+/// up again.
 pub(super) const CAME_BACK: Clue = of_node(
     "It came back by itself within seconds",
     |view, node| {
@@ -456,8 +471,8 @@ pub(super) const CAME_BACK: Clue = of_node(
     },
 );
 
-/// Returns a line that shows a flapping link: the link came back, and then went down again or the token was late again. With `node`, only
-/// links that end at that node count.
+/// Returns a line that shows a flapping link: the link came back, and then went down again or the
+/// token was late again. With `node`, only links that end at that node count.
 fn flapping_link(view: &IncidentView<'_>, node: Option<u32>) -> Option<Place> {
     let downs = || {
         view.downs
@@ -493,7 +508,8 @@ pub(super) const FLAPS: Clue = of_ring("Links go down and up every few seconds",
     flapping_link(view, None)
 });
 
-/// Links to the node went down and up on other nodes, while the node's own log shows no broken link and no restart.
+/// Links to the node went down and up on other nodes, while the node's own log shows no broken link
+/// and no restart.
 pub(super) const ONE_SIDED: Clue = of_node(
     "Others lose their links to it, but it loses none",
     |view, node| {
@@ -560,7 +576,8 @@ pub(super) const REST_TOGETHER: Clue = of_ring("Other nodes stay together", |vie
         .or(shown.map(|it| it.0))
 });
 
-// --- messages and tokens ---------------------------------------------------------------------------------------------------
+// --- messages and
+// tokens ---------------------------------------------------------------------------------------------------
 
 pub(super) const KNET_SUSPECTS: Clue = of_node("knet suspects the MTU", |view, node| {
     let is_it = |log: &HostLog<'_>, event: &LogEvent| matches!(event, LogEvent::LongPacketsLost(peer) if peer.unwrap_or(log.id) == node);
@@ -570,8 +587,8 @@ pub(super) const KNET_SUSPECTS: Clue = of_node("knet suspects the MTU", |view, n
         .map(|it| it.place)
 });
 
-/// Returns the entries at which a host began to miss the token. Further messages about the same absence are skipped; they are recognised by
-/// a reported silence that grows with the clock.
+/// Returns the entries at which a host began to miss the token. Further messages about the same
+/// absence are skipped; they are recognised by a reported silence that grows with the clock.
 fn late_tokens<'a>(log: &HostLog<'a>) -> Vec<&'a Entry> {
     let mut last: Option<(f64, f64)> = None;
     let begins = |entry: &&Entry| {
@@ -625,7 +642,8 @@ pub(super) const HANGS: Clue = of_ring("No token arrives, and yet no link is dow
     stuck.filter(|_| view.case.uses_knet())
 });
 
-/// Returns true if packets get lost at random or by their length, or a node stalls. Rings then change without a broken path.
+/// Returns true if packets get lost at random or by their length, or a node stalls. Rings then
+/// change without a broken path.
 pub(super) fn is_unsteady(case: &Case) -> bool {
     let view = IncidentView::new(case);
     let stalls = view

@@ -1,4 +1,5 @@
-//! Clues from corosync's "Retransmit List" lines. They tell lost packets from late packets, and random loss from the loss of long packets.
+//! Clues from corosync's "Retransmit List" lines. They tell lost packets from late packets, and
+//! random loss from the loss of long packets.
 
 use std::collections::BTreeSet;
 
@@ -9,11 +10,13 @@ use crate::logs::input::{Entry, Place};
 
 /// This many consecutive retransmit requests for one message show that the message doesn't arrive.
 pub(super) const UNANSWERED_MIN: usize = 20;
-/// This many consecutive retransmit requests for one message show that the message is at least late.
+/// This many consecutive retransmit requests for one message show that the message is at least
+/// late.
 const REPEATED_MIN: usize = 6;
 
-/// Returns each run of consecutive retransmit requests for the same message: its first line, the number of requests, and whether later
-/// messages were requested afterwards, which implies that the message arrived.
+/// Returns each run of consecutive retransmit requests for the same message: its first line, the
+/// number of requests, and whether later messages were requested afterwards, which implies that the
+/// message arrived.
 fn request_runs(log: &HostLog<'_>) -> Vec<(Place, usize, bool)> {
     let lists = log.retransmit_requests();
     let lists = &lists[..lists.len().min(5000)];
@@ -86,7 +89,8 @@ pub(in super::super) const REQUESTS: Clue =
         })
     });
 
-/// Links go down after retransmit requests have begun, so short packets are lost as well as long ones.
+/// Links go down after retransmit requests have begun, so short packets are lost as well as long
+/// ones.
 pub(in super::super) const HEARTBEATS_LOST: Clue =
     of_ring("Short heartbeats get lost, too", |view, _| {
         view.logs.iter().find_map(|log| {

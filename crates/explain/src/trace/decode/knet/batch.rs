@@ -1,7 +1,8 @@
 //! Splits a captured datagram that holds a batch of knet packets.
 //!
-//! ringwright sends such batches with UDP segmentation offload, and a capture on the sending host sees them before they are split. All
-//! packets have the same length, except that the last may be shorter. That length isn't recorded, so it is found by trial.
+//! ringwright sends such batches with UDP segmentation offload, and a capture on the sending host
+//! sees them before they are split. All packets have the same length, except that the last may be
+//! shorter. That length isn't recorded, so it is found by trial.
 
 use bytes::Bytes;
 use ringwright_node::unstable::knet::crypto::BLOCK_LEN;
@@ -11,7 +12,8 @@ use ringwright_totem::wire::MAGIC;
 
 use super::decrypt_packet;
 
-/// Returns true if the bytes look like an unencrypted packet. Random bytes do so once in ten million.
+/// Returns true if the bytes look like an unencrypted packet. Random bytes do so once in ten
+/// million.
 pub(super) fn is_clear(bytes: &[u8]) -> bool {
     // Newer versions of libknet put their protocol version into the fifth byte.
     let [1, _, _, _, 0..=8, epoch, ..] = *bytes else {
@@ -56,8 +58,8 @@ fn is_whole(packet: &[u8]) -> bool {
     }
 }
 
-/// Returns the packets of an encrypted batch, if they use the suite of the last packet that was decrypted. `known` is the packet length of
-/// the last batch, which is tried first, and is updated.
+/// Returns the packets of an encrypted batch, if they use the suite of the last packet that was
+/// decrypted. `known` is the packet length of the last batch, which is tried first, and is updated.
 pub(super) fn split_encrypted(
     opener: &Opener,
     payload: &Bytes,

@@ -1,7 +1,8 @@
-//! Pairs knet's pings with their pongs, for each link and direction, and finds the periods without pongs.
+//! Pairs knet's pings with their pongs, for each link and direction, and finds the periods without
+//! pongs.
 //!
-//! For each such gap it records what the pinged node did meanwhile, which tells a broken path from a node that is off. Both the summary of
-//! `decode` and `ringwright explain` use it.
+//! For each such gap it records what the pinged node did meanwhile, which tells a broken path from
+//! a node that is off. Both the summary of `decode` and `ringwright explain` use it.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -13,8 +14,8 @@ use ringwright_totem::NodeId;
 use super::{Kind, Signal};
 use crate::trace::decode::datagram::KnetHeader;
 
-/// A gap without pongs is reported from this length on, and a pong that takes longer counts as lost. With `token: 1000`, corosync declares
-/// a link down after half a second.
+/// A gap without pongs is reported from this length on, and a pong that takes longer counts as
+/// lost. With `token: 1000`, corosync declares a link down after half a second.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 
 /// One direction of a link between two nodes.
@@ -28,7 +29,8 @@ pub struct Direction {
     pub to: IpAddr,
 }
 
-/// What the pinged node did while its pongs were missing. Later variants are stronger evidence that the network is at fault.
+/// What the pinged node did while its pongs were missing. Later variants are stronger evidence that
+/// the network is at fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PeerState {
     /// The pinged node sent nothing.
@@ -182,7 +184,8 @@ impl Pings {
             .map(|(direction, answers)| (*direction, answers))
     }
 
-    /// Returns the gaps without pongs in each direction, the strongest evidence of a network fault first.
+    /// Returns the gaps without pongs in each direction, the strongest evidence of a network fault
+    /// first.
     pub fn gaps(&self) -> Vec<(Direction, Gap)> {
         let mut gaps: Vec<_> = self
             .directions()
@@ -214,7 +217,8 @@ impl PingStats {
         let Some(index) = waiting.rposition(|sent| sent.clock == clock) else {
             return;
         };
-        // A process that resumes after a pause answers all pings at once. These late pongs don't count.
+        // A process that resumes after a pause answers all pings at once. These late pongs don't
+        // count.
         let late = |sent: &&PendingPing| now.saturating_sub(sent.at.0) > PAUSE_MIN;
         let late = self.waiting.iter().take_while(late).count();
         let gap = gap(&self.waiting, index.max(late), Some(now), now);

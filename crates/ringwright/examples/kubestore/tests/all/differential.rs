@@ -1,7 +1,9 @@
-//! Sends the same random requests to real etcd and to kubestore, and compares the responses, errors, revisions and watch events.
+//! Sends the same random requests to real etcd and to kubestore, and compares the responses,
+//! errors, revisions and watch events.
 //!
-//! kubestore's three members take turns. One member is restarted and later wiped, so that its data comes from the log and from a snapshot.
-//! `KUBESTORE_SEED` and `KUBESTORE_STEPS` choose another run.
+//! kubestore's three members take turns. One member is restarted and later wiped, so that its data
+//! comes from the log and from a snapshot. `KUBESTORE_SEED` and `KUBESTORE_STEPS` choose another
+//! run.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -20,7 +22,8 @@ use tonic_prost::ProstCodec;
 
 use crate::{Cluster, Process, TIME_LIMIT};
 
-/// The keys of the requests. etcd only keeps the order of equal items while it sorts at most 12, and [`MARKER`] is one more.
+/// The keys of the requests. etcd only keeps the order of equal items while it sorts at most 12,
+/// and [`MARKER`] is one more.
 const KEYS: [&[u8]; 10] = [
     b"\0",
     b"a",
@@ -288,7 +291,8 @@ impl Watches {
         watches
     }
 
-    /// Receives responses up to the first for which `is_last` holds, and returns the id of that response's watch.
+    /// Receives responses up to the first for which `is_last` holds, and returns the id of that
+    /// response's watch.
     async fn until(&mut self, is_last: impl Fn(&PbWatchResponse) -> bool) -> i64 {
         loop {
             let response = timeout(TIME_LIMIT, self.responses.message())
@@ -408,8 +412,8 @@ impl Comparison {
 
     /// Waits until all watches have caught up, and compares what they have received.
     ///
-    /// etcd serves all watches that start in the past in one go. So once a new watch has had a past event and then a new event, the older
-    /// watches have had their events too.
+    /// etcd serves all watches that start in the past in one go. So once a new watch has had a past
+    /// event and then a new event, the older watches have had their events too.
     async fn compare_watches(&mut self) {
         let (past, mut id) = (self.put_marker().await, 0);
         for watches in &mut self.watches {
@@ -446,7 +450,8 @@ impl Comparison {
 
     /// Starts a watch, and cancels the oldest watch if there are many.
     async fn add_watch(&mut self, loses_compacted_deletions: bool) {
-        // A new watch begins at its own member's revision, which may lag. After a read, a member has all earlier writes.
+        // A new watch begins at its own member's revision, which may lag. After a read, a member
+        // has all earlier writes.
         for _ in 0..self.members.len() {
             let request = PbRangeRequest {
                 key: MARKER.into(),
@@ -531,7 +536,8 @@ impl Comparison {
             ),
             96..98 => self.add_watch(loses_compacted_deletions).await,
             _ => {
-                // Both servers may cancel a watch that a compaction overtakes, or leave out previous values.
+                // Both servers may cancel a watch that a compaction overtakes, or leave out
+                // previous values.
                 self.compare_watches().await;
                 let request = PbCompactionRequest {
                     revision,
@@ -588,7 +594,8 @@ async fn kubestore_answers_as_etcd_does() {
     cluster.until(&cluster.address(9), "get key", |_| true);
     let status = cluster.until(&cluster.address(9), "endpoint status", |_| true);
     let version = status.split(", ").nth(2).unwrap();
-    // Before 3.4.34 and 3.5.16, a watch that starts at the compacted revision misses that revision's deletions.
+    // Before 3.4.34 and 3.5.16, a watch that starts at the compacted revision misses that
+    // revision's deletions.
     let numbers: Vec<u32> = version.split('.').map(|it| it.parse().unwrap()).collect();
     let loses_compacted_deletions = numbers < vec![3, 5, 16];
 

@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 use crate::{Cluster, Process};
 
-/// Creates an authority `ca` with the certificates `server` and `client`, and a certificate `stranger` that it hasn't signed.
+/// Creates an authority `ca` with the certificates `server` and `client`, and a certificate
+/// `stranger` that it hasn't signed.
 const CERTIFICATES: &str = "
 key='-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2'
 leaf='-addext basicConstraints=CA:FALSE'

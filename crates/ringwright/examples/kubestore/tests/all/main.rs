@@ -1,4 +1,5 @@
-//! Tests of kubestore's program. They need `etcd`, `etcdctl` and `openssl` on the path, and only use loopback addresses.
+//! Tests of kubestore's program. They need `etcd`, `etcdctl` and `openssl` on the path, and only
+//! use loopback addresses.
 
 mod differential;
 mod etcdctl;

@@ -1,4 +1,5 @@
-//! Checks a k3s server's option `server: https://ADDRESS:6443`, which names the existing server through which it joins the cluster.
+//! Checks a k3s server's option `server: https://ADDRESS:6443`, which names the existing server
+//! through which it joins the cluster.
 
 use std::iter::successors;
 use std::net::IpAddr;
@@ -147,7 +148,8 @@ impl Target {
         }
     }
 
-    /// Returns a finding if the URL doesn't use https, or names another port than `listens`. A wrong port is reported with `severity`.
+    /// Returns a finding if the URL doesn't use https, or names another port than `listens`. A
+    /// wrong port is reported with `severity`.
     fn url_error(&self, listens: &str, severity: Severity) -> Option<(Severity, String)> {
         let host = if self.host.contains(':') {
             format!("[{}]", self.host)

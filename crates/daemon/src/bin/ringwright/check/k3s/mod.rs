@@ -1,8 +1,9 @@
-//! `ringwright check --k3s`: checks the options of all k3s servers together, for errors that keep a server from joining without any message
-//! in its log.
+//! `ringwright check --k3s`: checks the options of all k3s servers together, for errors that keep a
+//! server from joining without any message in its log.
 //!
-//! The most common one: a server without `node-ip` advertises the address of its default route, which is the same on every `VirtualBox`
-//! guest (10.0.2.15). The next server then looks for its leader at its own address.
+//! The most common one: a server without `node-ip` advertises the address of its default route,
+//! which is the same on every `VirtualBox` guest (10.0.2.15). The next server then looks for its
+//! leader at its own address.
 //!
 //! Source: k3s v1.18 to v1.30.
 
@@ -42,7 +43,8 @@ struct Finding {
 /// The callback with which a check reports a finding: the server's name, a severity and a message.
 type Report<'a> = &'a mut dyn FnMut(&str, Severity, String);
 
-/// Checks the files of all servers, and prints a line per finding. `floating` is the address in front of the servers.
+/// Checks the files of all servers, and prints a line per finding. `floating` is the address in
+/// front of the servers.
 pub(crate) fn k3s(files: &[PathBuf], floating: Option<&str>) -> Outcome {
     let servers = servers(files)?;
     let found = check(&servers, floating.map(canonical_address).as_deref());
@@ -97,7 +99,8 @@ fn check(servers: &[Server], floating: Option<&str>) -> Vec<Finding> {
     found
 }
 
-/// Checks the address at which other servers reach this one. `owners` records which server uses each address, to find duplicates.
+/// Checks the address at which other servers reach this one. `owners` records which server uses
+/// each address, to find duplicates.
 fn own_address<'a>(
     server: &'a Server,
     floating: Option<&str>,

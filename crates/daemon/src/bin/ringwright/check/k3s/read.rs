@@ -1,4 +1,5 @@
-//! Reads the options of k3s servers: from `config.yaml`, and from the unit into which the installer writes them.
+//! Reads the options of k3s servers: from `config.yaml`, and from the unit into which the installer
+//! writes them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,7 +22,8 @@ pub(super) struct Server {
     pub(super) name: String,
     /// The values of each option, by its long name. Those that take precedence come first.
     values: BTreeMap<String, Vec<String>>,
-    /// True if the unit refers to an environment file that isn't available, so that the server may have more options.
+    /// True if the unit refers to an environment file that isn't available, so that the server may
+    /// have more options.
     pub(super) has_more: bool,
 }
 
@@ -38,8 +40,9 @@ fn expand_directories(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
-/// Returns the files to read in a directory. If it has a `config.yaml`, it belongs to one server, and that server's files are returned.
-/// Otherwise returns all `*.yaml` and `*.service` in it, and the servers' files one level below.
+/// Returns the files to read in a directory. If it has a `config.yaml`, it belongs to one server,
+/// and that server's files are returned. Otherwise returns all `*.yaml` and `*.service` in it, and
+/// the servers' files one level below.
 fn files_in_directory(path: &Path) -> Result<Vec<PathBuf>, Failure> {
     let name = path.display().to_string();
     let own = |directory: &Path| {
@@ -83,7 +86,8 @@ fn drop_ins(path: &Path) -> Result<Vec<File>, Failure> {
     ringwright_conf::term::read(&paths)
 }
 
-/// Reads the servers' files. `config.yaml` and `k3s.service` in the same directory are one server's.
+/// Reads the servers' files. `config.yaml` and `k3s.service` in the same directory are one
+/// server's.
 pub(super) fn servers(given: &[PathBuf]) -> Result<Vec<Server>, Failure> {
     let mut servers: Vec<(Option<PathBuf>, Server)> = Vec::new();
     for file in ringwright_conf::term::read(&expand_directories(given)?)? {
@@ -127,8 +131,8 @@ impl Server {
         Self::of_yaml(name, read.first()).ok_or_else(|| refused("not a k3s config.yaml"))
     }
 
-    /// Reads the options from a parsed `config.yaml`. Returns `None` for YAML of another kind: the options of k3s are single words with
-    /// plain values or lists.
+    /// Reads the options from a parsed `config.yaml`. Returns `None` for YAML of another kind: the
+    /// options of k3s are single words with plain values or lists.
     pub(super) fn of_yaml(name: String, read: Option<&Yaml>) -> Option<Self> {
         let mut server = Self {
             name,
@@ -155,8 +159,8 @@ impl Server {
         Some(server)
     }
 
-    /// Reads the options from a systemd unit: the command line of `ExecStart`, and `K3S_*` variables from the unit and its environment
-    /// file.
+    /// Reads the options from a systemd unit: the command line of `ExecStart`, and `K3S_*`
+    /// variables from the unit and its environment file.
     fn of_unit(name: &str, text: &str, path: &Path) -> Result<Self, Failure> {
         let refused = |error| unusable(name, error);
         let mut server = Self {
@@ -250,7 +254,8 @@ impl Server {
         values.extend(parts.map(canonical_address));
     }
 
-    /// Adds the options of the unit or of a drop-in file, which take precedence over those of `config.yaml`.
+    /// Adds the options of the unit or of a drop-in file, which take precedence over those of
+    /// `config.yaml`.
     fn add_all(&mut self, other: Self) {
         for (key, values) in other.values {
             self.values.entry(key).or_default().splice(..0, values);

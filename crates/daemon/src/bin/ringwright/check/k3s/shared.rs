@@ -1,4 +1,5 @@
-//! Checks the k3s options that must be equal on all servers, such as the token and the networks of pods and services.
+//! Checks the k3s options that must be equal on all servers, such as the token and the networks of
+//! pods and services.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +8,8 @@ use ringwright_conf::Severity::{self, Error, Warning};
 use super::Report;
 use super::read::{Server, is_secret};
 
-/// The options to compare, each with its default and the severity of a difference. An option without a default is only compared between the
-/// servers that set it.
+/// The options to compare, each with its default and the severity of a difference. An option
+/// without a default is only compared between the servers that set it.
 const SHARED: [(&str, Option<&str>, Severity); 17] = [
     ("token", None, Error),
     ("agent-token", None, Error),

@@ -1,4 +1,5 @@
-//! `ringwright admin verify`: checks logs, snapshots and backups against their checksums. It only reads.
+//! `ringwright admin verify`: checks logs, snapshots and backups against their checksums. It only
+//! reads.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -59,7 +60,8 @@ fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
 /// Returns the log or backup for which a file of a directory stands, if any.
 fn subject(file: PathBuf) -> Option<PathBuf> {
     let name = file.file_name()?.to_str()?;
-    // A repair keeps the files that it replaces, under names with the reason. The node doesn't use them.
+    // A repair keeps the files that it replaces, under names with the reason. The node doesn't use
+    // them.
     let is_kept = ["damaged-", "diverged-", "torn-"]
         .iter()
         .any(|it| extension(&file.with_extension("")).starts_with(it));

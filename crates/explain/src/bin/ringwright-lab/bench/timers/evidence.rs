@@ -52,7 +52,8 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    /// Collects the stalls in logs that were written with this `token` timeout. Each host's log `covers` that time, if it is given.
+    /// Collects the stalls in logs that were written with this `token` timeout. Each host's log
+    /// `covers` that time, if it is given.
     pub(super) fn from_logs(
         input: &Input,
         token: Duration,
@@ -136,15 +137,16 @@ impl Evidence {
         self
     }
 
-    /// Returns the lower confidence limit of the mean time between false exclusions among `nodes` such hosts, if the timers survive all
-    /// stalls but the `accepted` longest.
+    /// Returns the lower confidence limit of the mean time between false exclusions among `nodes`
+    /// such hosts, if the timers survive all stalls but the `accepted` longest.
     pub(super) fn assured_interval(&self, nodes: u32, accepted: usize) -> f64 {
         let [_, most] =
             count_interval(u32::try_from(accepted).expect("the logs' events are limited"));
         self.observed / f64::from(nodes) / most
     }
 
-    /// Returns the longest stall that timers have to survive, if the `accepted` longest stalls may exclude a node.
+    /// Returns the longest stall that timers have to survive, if the `accepted` longest stalls may
+    /// exclude a node.
     pub(super) fn longest_after(&self, accepted: usize) -> f64 {
         self.stalls
             .get(accepted)

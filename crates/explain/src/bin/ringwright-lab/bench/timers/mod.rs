@@ -1,6 +1,8 @@
-//! `ringwright bench timers`: recommends the timers with which real stalls exclude a healthy node no more often than the user accepts.
+//! `ringwright bench timers`: recommends the timers with which real stalls exclude a healthy node
+//! no more often than the user accepts.
 //!
-//! The module `evidence` collects the stalls, and says which of them the timers have to survive. The module `replay` finds such timers.
+//! The module `evidence` collects the stalls, and says which of them the timers have to survive.
+//! The module `replay` finds such timers.
 
 mod evidence;
 mod replay;
@@ -52,7 +54,8 @@ struct Advice<'a> {
     evidence: &'a Evidence,
     /// [`Options::goal`] in seconds.
     goal: f64,
-    /// How many of the stalls may exclude a node; `None` if even none would not show that the goal is met.
+    /// How many of the stalls may exclude a node; `None` if even none would not show that the goal
+    /// is met.
     accepted: Option<usize>,
     /// The longest stall that the timers have to survive, in seconds.
     stall: f64,
@@ -103,7 +106,8 @@ pub(crate) fn run(options: &Options) -> Outcome {
     }
     let doubts = doubts(options, &file, &evidence);
     let is_shown = accepted.is_some() && doubts.is_empty();
-    // Short or doubtful evidence can show that the present timers are too short, but not that they are too long.
+    // Short or doubtful evidence can show that the present timers are too short, but not that they
+    // are too long.
     let least = if is_shown {
         ringwright_run::bench::file::TOKEN_MIN
     } else {

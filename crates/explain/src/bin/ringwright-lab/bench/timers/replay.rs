@@ -1,7 +1,7 @@
 //! Finds the shortest `token` with which a cluster survives a stall, by simulation.
 //!
-//! No formula would do. On udpu a ring outlasts nearly `token` and `consensus` together. On knet the links go down during the stall, and
-//! must come up again within that time.
+//! No formula would do. On udpu a ring outlasts nearly `token` and `consensus` together. On knet
+//! the links go down during the stall, and must come up again within that time.
 
 use std::time::Duration;
 
@@ -24,7 +24,8 @@ fn programs(file: &ConfFile) -> impl Iterator<Item = Program> {
         .filter(|it| file.cluster(*it, &Vec::new()).is_ok())
 }
 
-/// Returns runs that differ in the host that is hit, and in the phases of the timers. Large clusters get fewer runs.
+/// Returns runs that differ in the host that is hit, and in the phases of the timers. Large
+/// clusters get fewer runs.
 fn trials(file: &ConfFile) -> Vec<Trial> {
     let trial = |seed| Trial {
         scenario: Scenario::PowerFailure,
@@ -55,7 +56,8 @@ fn survives(file: &ConfFile, timers: &Timers, seconds: f64) -> bool {
         .all(|it| *it)
 }
 
-/// Returns the lowest round `token` from `least` upwards that survives a stall of this many seconds.
+/// Returns the lowest round `token` from `least` upwards that survives a stall of this many
+/// seconds.
 pub(super) fn shortest_token(file: &ConfFile, least: u32, seconds: f64) -> Option<u32> {
     let next = |token: &u32| {
         let step = match token {

@@ -1,4 +1,5 @@
-//! The options and help text of `ringwright bench timers`. The recommendation is in `crate::bench::timers`.
+//! The options and help text of `ringwright bench timers`. The recommendation is in
+//! `crate::bench::timers`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,9 +12,10 @@ use crate::bench::timers::{self, Options};
 
 /// Recommend the timers of corosync.conf for the stalls that your hosts really have
 ///
-/// A host that stands still for too long is excluded, although it is healthy. This command reads such stalls from corosync's logs, or
-/// measures them on this host. It then finds the shortest `token` that meets your goal, by replaying stalls in a simulation of your cluster.
-/// The exit status is 3 if the evidence is too short or too doubtful to show that any timers meet the goal.
+/// A host that stands still for too long is excluded, although it is healthy. This command reads
+/// such stalls from corosync's logs, or measures them on this host. It then finds the shortest
+/// `token` that meets your goal, by replaying stalls in a simulation of your cluster. The exit
+/// status is 3 if the evidence is too short or too doubtful to show that any timers meet the goal.
 #[derive(Debug, Args)]
 #[command(
     group = ArgGroup::new("evidence").args(["logs", "measure"]).required(true),
@@ -27,16 +29,19 @@ pub(crate) struct Timers {
     /// corosync's logs, directories with logs, or an archive of `ringwright collect`
     #[arg(value_name = "LOG")]
     logs: Vec<PathBuf>,
-    /// Measure this host's stalls for a time such as `12h`; Ctrl-C ends that early. With `chrt`, it has corosync's priority
+    /// Measure this host's stalls for a time such as `12h`; Ctrl-C ends that early. With `chrt`, it
+    /// has corosync's priority
     #[arg(long, value_name = "TIME", value_parser = time)]
     measure: Option<Duration>,
     /// Accept one false exclusion in the cluster within this time
     #[arg(long, value_name = "TIME", default_value = "1year", value_parser = goal)]
     goal: Duration,
-    /// The time for which each host's log is complete [default: from its first line about the cluster to its last]
+    /// The time for which each host's log is complete [default: from its first line about the
+    /// cluster to its last]
     #[arg(long, value_name = "TIME", value_parser = time, conflicts_with = "measure")]
     covers: Option<Duration>,
-    /// The corosync.conf with which the logs were written [default: the file among the logs, or corosync 3.1's defaults for three nodes]
+    /// The corosync.conf with which the logs were written [default: the file among the logs, or
+    /// corosync 3.1's defaults for three nodes]
     #[arg(long, value_name = "FILE")]
     conf: Option<PathBuf>,
     /// The version of corosync, such as 2.4.3 [default: by the logs, or the newest that accepts the
