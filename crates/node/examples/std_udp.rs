@@ -42,7 +42,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let me: u32 = me.parse()?;
     let peers: Vec<SocketAddr> = peers
         .iter()
-        .map(|it| it.parse())
+        .map(|peer| peer.parse())
         .collect::<Result<_, _>>()?;
     let config = Config::new(me, (1..).zip(peers.clone()))
         .group("chat")
@@ -163,7 +163,7 @@ fn spawn_readers(socket: UdpSocket, sender: SyncSender<News>) {
         io::stdin()
             .lines()
             .map_while(Result::ok)
-            .try_for_each(|it| lines.send(News::Line(it)))
+            .try_for_each(|line| lines.send(News::Line(line)))
     });
     thread::spawn(move || {
         let mut buffer = vec![0; 65536];
@@ -187,7 +187,7 @@ fn spawn_writer(path: PathBuf, bytes: Vec<u8>, sender: SyncSender<News>) {
         // Windows can't sync a directory.
         path.parent()
             .filter(|_| cfg!(unix))
-            .map_or(Ok(()), |it| File::open(it)?.sync_all())
+            .map_or(Ok(()), |directory| File::open(directory)?.sync_all())
     };
     thread::spawn(move || {
         while let Err(error) = write() {

@@ -185,7 +185,9 @@ impl Resource {
     /// Returns the resource's line of a declaration, with all `constraints` whose subject
     /// it is. Their order doesn't matter.
     pub(crate) fn to_line(&self, constraints: &[Constraint]) -> String {
-        let own = constraints.iter().filter(|it| it.subject() == self.name);
+        let own = constraints
+            .iter()
+            .filter(|constraint| constraint.subject() == self.name);
         let mut words: BTreeSet<_> = own
             .map(|constraint| match &constraint.0 {
                 Kind::Location(_, node, score) => format!(" location={node}:{score}"),
@@ -193,7 +195,11 @@ impl Resource {
                 Kind::Order(first, _) => format!(" after={first}"),
             })
             .collect();
-        words.extend(self.address.iter().map(|it| format!(" address={it}")));
+        words.extend(
+            self.address
+                .iter()
+                .map(|address| format!(" address={address}")),
+        );
         format!(
             "{} leased={} monitor={} timeout={} stickiness={} threshold={}{}\n",
             self.name,
@@ -245,7 +251,7 @@ impl Resource {
         let is_plain = self
             .name
             .bytes()
-            .all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it));
+            .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         if !is_plain || self.name.len() > 64 || !self.name.starts_with(char::is_alphabetic) {
             Err(
                 "a name has up to 64 ASCII letters, digits, `-`, `_` and `.`, and begins with a letter",
@@ -253,7 +259,7 @@ impl Resource {
         } else if self
             .address
             .iter()
-            .any(|it| it.contains(char::is_whitespace))
+            .any(|address| address.contains(char::is_whitespace))
         {
             Err("an address has no white space")
         } else if self.name == FENCE_DEVICE {
@@ -271,7 +277,7 @@ impl Resource {
 
     pub(crate) fn primitive(&self, rule: Rule) -> Primitive {
         let [interval, timeout] =
-            [self.monitor_interval, self.timeout].map(|it| format!("{}ms", it.as_millis()));
+            [self.monitor_interval, self.timeout].map(|time| format!("{}ms", time.as_millis()));
         let mut primitive = Primitive::new(&self.name, self.agent())
             .meta(LEASE, &self.is_leased.to_string())
             .meta("resource-stickiness", &self.stickiness.to_string())
@@ -374,14 +380,14 @@ impl Constraint {
         if let Some(unknown) = [resource]
             .into_iter()
             .chain(other)
-            .find(|it| !resources.contains(it.as_str()))
+            .find(|name| !resources.contains(name.as_str()))
         {
             Err(format!("there is no resource {unknown:?}"))
         } else if other == Some(resource) {
             Err("it names the same resource twice".into())
         } else if let Err(why) = Score(score).check() {
             Err(why)
-        } else if let Some(rival) = earlier.iter().find(|it| it.has_same_subject(self)) {
+        } else if let Some(rival) = earlier.iter().find(|other| other.has_same_subject(self)) {
             Err(format!("there already is {rival}"))
         } else if self.closes_cycle(earlier) {
             Err("it forms a cycle with earlier constraints".into())
@@ -415,7 +421,7 @@ impl Constraint {
         };
         let alike = earlier
             .iter()
-            .filter(|it| core::mem::discriminant(&it.0) == core::mem::discriminant(&self.0));
+            .filter(|other| core::mem::discriminant(&other.0) == core::mem::discriminant(&self.0));
         let (mut reached, mut pending) = (BTreeSet::new(), alloc::vec![next]);
         while let Some(resource) = pending.pop() {
             let edges = alike.clone().filter_map(Self::edge);

@@ -33,7 +33,7 @@ impl ResourceKinds {
         let all = primitives(cib);
         let sources = all
             .iter()
-            .filter(|(it, _)| it.attrs.get("type") == Some("IPsrcaddr"));
+            .filter(|(primitive, _)| primitive.attrs.get("type") == Some("IPsrcaddr"));
         let sources = sources.flat_map(|(primitive, _)| &primitive.params);
         let sources = sources.filter_map(|set| parse_address(set.get("ipaddress")?));
         let mut found = Self {

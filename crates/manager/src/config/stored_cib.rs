@@ -248,7 +248,8 @@ impl StoredCib {
     /// Returns true if `target-role` stops a primitive, also if it is inherited or a default.
     #[must_use]
     pub fn is_disabled(&self, id: &str) -> bool {
-        self.primitive(id).is_some_and(|it| it.is_stopped)
+        self.primitive(id)
+            .is_some_and(|primitive| primitive.is_stopped)
     }
 
     /// Returns a primitive's agent; `None` if there is no such primitive, or its agent has no valid
@@ -331,7 +332,7 @@ impl StoredCib {
         }
         let (line, format) = line
             .rsplit_once(", format ")
-            .filter(|it| !it.1.contains('\n'))
+            .filter(|(_, format)| !format.contains('\n'))
             .unwrap_or((line, FORMAT));
         if format != FORMAT {
             return Err(DamagedCib::Format(format.into()));
@@ -371,7 +372,7 @@ impl StoredCib {
                 .next()
         };
         history()
-            .and_then(|it| u64::from_str_radix(it, 16).ok())
+            .and_then(|digits| u64::from_str_radix(digits, 16).ok())
             .unwrap_or(0)
     }
 

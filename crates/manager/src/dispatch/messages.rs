@@ -172,7 +172,7 @@ impl Manager {
         if let Some(transition) = self
             .planning
             .transition
-            .take_if(|it| it.abandoned().is_some())
+            .take_if(|transition| transition.abandoned().is_some())
         {
             self.end_transition(&transition);
             self.planning.unfinished.keep(transition);

@@ -313,8 +313,8 @@ impl Manager {
         let begun = self
             .local
             .begin(self.cx.now, |job| gatekeeper.gate(job, &mut blockers));
-        for it in &begun {
-            let ExecutorRequest::Act(action) = it else {
+        for request in &begun {
+            let ExecutorRequest::Act(action) = request else {
                 continue;
             };
             self.planning.reported_waits.remove(&action.resource);
@@ -326,7 +326,7 @@ impl Manager {
             self.watchdog_handler().update();
         }
         // Some actions on fence devices need no agent, and are answered here.
-        let answered = begun.iter().filter_map(|it| match it {
+        let answered = begun.iter().filter_map(|request| match request {
             ExecutorRequest::Act(action) => {
                 Some((action.attempt, fencing::outcome_without_agent(action)?))
             }
@@ -335,7 +335,7 @@ impl Manager {
         let answered: BTreeMap<_, _> = answered.collect();
         let asked = begun
             .into_iter()
-            .filter(|it| !matches!(it, ExecutorRequest::Act(action) if answered.contains_key(&action.attempt)));
+            .filter(|request| !matches!(request, ExecutorRequest::Act(action) if answered.contains_key(&action.attempt)));
         self.out.emit(asked.collect());
         for (attempt, outcome) in answered {
             self.on_done(attempt, outcome);

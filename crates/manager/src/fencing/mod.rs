@@ -180,7 +180,7 @@ pub(super) fn plan(situation: &PlanInput<'_>, cib: &Cib, target: NodeId, name: &
     let turn = shared
         .unfenced
         .get(&target)
-        .map_or(0, |it| it.failures as usize);
+        .map_or(0, |unfenced| unfenced.failures as usize);
     let (by, mut levels) = match able.len() {
         0 => (members[0], FenceLevels::new()),
         count => able.swap_remove(turn % count),

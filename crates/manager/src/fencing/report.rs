@@ -208,7 +208,7 @@ impl FenceRecorder<'_> {
             .shared
             .unfenced
             .get(&target)
-            .map_or(0, |it| it.failures);
+            .map_or(0, |unfenced| unfenced.failures);
         let failures = before.saturating_add(1);
         let is_done = failed.why == STILL_ONLINE;
         let unfenced = Unfenced {

@@ -583,7 +583,7 @@ mod tests {
         for outcome in [&refused, &refused] {
             sequence.cancel_for_returned_node(false);
             assert!(
-                matches!(sequence.next(), NextStep::Ask(it) if it.operation == FenceOperation::On)
+                matches!(sequence.next(), NextStep::Ask(request) if request.operation == FenceOperation::On)
             );
             sequence.on_answer(outcome);
         }

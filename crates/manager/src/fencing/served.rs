@@ -72,7 +72,8 @@ pub(crate) fn unserved_nodes(shared: &SharedState, cib: &Cib) -> Vec<String> {
             }
         }
         let serves = |device: &&Device| {
-            listed(device).is_none_or(|names| names.iter().any(|it| it.eq_ignore_ascii_case(name)))
+            listed(device)
+                .is_none_or(|names| names.iter().any(|entry| entry.eq_ignore_ascii_case(name)))
         };
         let serving: Vec<_> = devices
             .iter()

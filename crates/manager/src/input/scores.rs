@@ -27,7 +27,8 @@ pub(super) fn avoided(shared: &SharedState) -> impl Iterator<Item = (&str, &str)
 /// The scheduler stops a resource whose scores are all negative. So unless a score is a ban, all
 /// scores of a resource are raised until the lowest is zero, which keeps their ranking.
 pub(super) fn add_scores(shared: &SharedState, cib: &mut Cib) {
-    let has_scores = |status: &NodeStatus| status.attributes.keys().any(|it| it.starts_with(SCORE));
+    let has_scores =
+        |status: &NodeStatus| status.attributes.keys().any(|key| key.starts_with(SCORE));
     if !members(shared).any(has_scores) {
         return;
     }

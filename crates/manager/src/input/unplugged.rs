@@ -96,13 +96,18 @@ pub(crate) fn place_with_bans(
     // which would get the node fenced.
     let is_source = |id: &str| {
         let mut all = primitives(cib).into_iter();
-        all.any(|(it, _)| {
-            it.attrs.id() == id && shared.config.resource_kinds().is_source_address(cib, it)
+        all.any(|(primitive, _)| {
+            primitive.attrs.id() == id
+                && shared
+                    .config
+                    .resource_kinds()
+                    .is_source_address(cib, primitive)
         })
     };
     bans.retain(|&(id, node)| {
         let mut now = placed.now.iter();
-        !(now.any(|it| base_id(&it.resource) == id && *it.node == *node) && is_source(id))
+        !(now.any(|current| base_id(&current.resource) == id && *current.node == *node)
+            && is_source(id))
     });
     while !bans.is_empty() {
         let mut changed = cib.clone();

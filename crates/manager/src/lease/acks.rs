@@ -135,7 +135,7 @@ impl LeaseAcks {
     /// quorate ring.
     pub(crate) fn is_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
         let sum =
-            |votes: &mut dyn Iterator<Item = &u32>| votes.map(|&it| u64::from(it)).sum::<u64>();
+            |votes: &mut dyn Iterator<Item = &u32>| votes.map(|&vote| u64::from(vote)).sum::<u64>();
         let ours = sum(&mut nodes.into_iter().filter_map(|node| self.votes.get(node)));
         self.is_majority_required() && ours * 2 > sum(&mut self.votes.values())
     }
@@ -218,7 +218,7 @@ impl LeaseAcks {
         let lease = lease?;
         let asks = leases.is_holding() && self.is_majority(cx.members());
         let last = leases.lease_end(Duration::ZERO).filter(|_| asks)?;
-        let asked = self.requests.back().map(|it| it.sent_at);
+        let asked = self.requests.back().map(|request| request.sent_at);
         let again = asked.unwrap_or_default() + lease / ACK_REQUESTS_MAX;
         let reserve = last + lease.saturating_sub(LEASE_RESERVE);
         let first = token_overdue_at(leases, lease).min(reserve);
@@ -240,7 +240,8 @@ impl LeaseAcks {
         let is_well = cx.now < token_overdue_at(leases, lease);
         let last = self.requests.back().map(|last| &last.acked_by);
         let enough = last.filter(|last| is_well && self.is_majority(*last));
-        let is_asked = |node: &NodeId| *node != me && enough.is_none_or(|it| it.contains(node));
+        let is_asked =
+            |node: &NodeId| *node != me && enough.is_none_or(|majority| majority.contains(node));
         let asked: Vec<_> = cx.members().iter().copied().filter(is_asked).collect();
         let requests = &mut self.requests;
         let number = requests

@@ -57,7 +57,7 @@ impl NetworkChecks {
     pub(crate) fn on_done(&mut self, attempt: AttemptId) -> bool {
         let mut checks = self.0.values_mut();
         checks
-            .find(|it| **it == Some(attempt))
+            .find(|check| **check == Some(attempt))
             .map(Option::take)
             .is_some()
     }
@@ -84,5 +84,5 @@ impl NetworkChecks {
 pub(crate) fn is_contested(cx: &Context, shared: &SharedState, lease_acks: &LeaseAcks) -> bool {
     let is_lost = |presence| matches!(presence, Presence::Lost | Presence::Unseen);
     !lease_acks.is_majority(&cx.ring.members)
-        && shared.nodes.values().any(|it| is_lost(it.presence))
+        && shared.nodes.values().any(|status| is_lost(status.presence))
 }

@@ -199,11 +199,11 @@ impl SharedState {
     pub(crate) fn has_services(&self, own: &NodeStatus) -> bool {
         let (config, found) = (&self.config, self.config.resource_kinds());
         // A deleted service runs until it is stopped.
-        let is_service = |(id, it): (&String, &History)| {
-            !it.agent.is_address()
-                && it.agent.starts_something()
+        let is_service = |(id, history): (&String, &History)| {
+            !history.agent.is_address()
+                && history.agent.starts_something()
                 && !found.leased.contains(base_id(id))
-                && it.may_hold()
+                && history.may_hold()
         };
         found.has_services
             || own.resources.iter().any(is_service)
@@ -269,7 +269,7 @@ impl LeasePolicyHandler<'_> {
             nodes
                 .iter()
                 .copied()
-                .filter(|it| *it != self.cx.me)
+                .filter(|node| *node != self.cx.me)
                 .collect()
         };
         let on_ring = others(&self.cx.ring.members);
@@ -468,11 +468,15 @@ pub(crate) fn adopt_lease_policies(
     peer_leases: &mut PeerLeases,
     hellos: &BTreeMap<NodeId, Hello>,
 ) {
-    let has_announced = |node| hellos.get(node).is_some_and(|it| it.lease.length.is_some());
+    let has_announced = |node| {
+        hellos
+            .get(node)
+            .is_some_and(|hello| hello.lease.length.is_some())
+    };
     if shared
         .nodes
         .keys()
-        .chain(hellos.values().flat_map(|it| it.listed.keys()))
+        .chain(hellos.values().flat_map(|hello| hello.listed.keys()))
         .all(has_announced)
     {
         // Every node is present and has announced a length, so no node can still hold a lease with

@@ -32,13 +32,14 @@ pub(crate) fn superseded(
                 || other.in_flight.values().flatten().any(is_start)
         };
         let mut others = hellos.values();
-        others.any(|it| it.last_quorate_ring > hello.last_quorate_ring && runs(it))
+        others.any(|other| other.last_quorate_ring > hello.last_quorate_ring && runs(other))
     };
     // Clones may run on several nodes at once.
     let is_single = |id: &&str| {
-        let is_plain = |it: &&Resource| matches!(it, Resource::Primitive(_) | Resource::Group(_));
+        let is_plain =
+            |resource: &&Resource| matches!(resource, Resource::Primitive(_) | Resource::Group(_));
         let mut plain = config.document().resources.iter().filter(is_plain);
-        plain.any(|it| it.ids().contains(id))
+        plain.any(|resource| resource.ids().contains(id))
     };
     let is_leased = |id: &&str| {
         shared.members_lease().is_some() && config.resource_kinds().leased.contains(*id)

@@ -31,16 +31,16 @@ impl SharedState {
         let mut histories = self
             .nodes
             .values()
-            .filter_map(|it| it.resources.get(resource));
+            .filter_map(|status| status.resources.get(resource));
         let is_new = histories.all(History::has_only_monitors);
         let may_be_same =
             |id: &&String| *id == resource || is_new && self.config.primitive(id).is_none();
         let mut absent = self
             .nodes
             .values()
-            .filter(|it| it.presence == Presence::Lost);
-        let (name, kept) =
-            absent.find_map(|it| Some((&it.name, it.unleased.iter().find(may_be_same)?)))?;
+            .filter(|status| status.presence == Presence::Lost);
+        let (name, kept) = absent
+            .find_map(|status| Some((&status.name, status.unleased.iter().find(may_be_same)?)))?;
         Some(format!(
             "{kept} may still run on {name}, where it has no lease. Start ringwright there; or make sure that {name} is off, \
              and run `ringwright stonith confirm {name}`"
@@ -53,7 +53,7 @@ impl SharedState {
         let members = self
             .nodes
             .values()
-            .filter(|it| it.presence == Presence::Member);
+            .filter(|status| status.presence == Presence::Member);
         members.flat_map(move |node| {
             let is_abandoned = move |id: &&String| {
                 self.config.primitive(id).is_none() && !node.resources.contains_key(*id)
@@ -96,7 +96,7 @@ impl OwnLeasePolicy {
         let may_be_left = |id: &&String| hello.own.resources.get(*id).is_none_or(History::may_hold);
         let left = before
             .into_iter()
-            .flat_map(|it| &it.unleased)
+            .flat_map(|status| &status.unleased)
             .filter(may_be_left);
         let left: BTreeSet<_> = left.cloned().collect();
         if node == cx.me {

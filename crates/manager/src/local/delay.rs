@@ -19,7 +19,11 @@ pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
         (ahead * 1000).checked_rem_euclid(interval)
     };
     let millis = number("start-delay").map(i128::from).or_else(until_next);
-    Duration::from_millis(millis.and_then(|it| it.try_into().ok()).unwrap_or(0))
+    Duration::from_millis(
+        millis
+            .and_then(|millis| millis.try_into().ok())
+            .unwrap_or(0),
+    )
 }
 
 /// When each delayed action is due, by resource and operation. These times survive a new plan,

@@ -212,8 +212,8 @@ pub(crate) enum ExecutorRequest {
 impl Effects {
     /// Passes requests on to the executor, and reports dropped steps to the members.
     pub(crate) fn emit(&mut self, list: Vec<ExecutorRequest>) {
-        for it in list {
-            match it {
+        for request in list {
+            match request {
                 ExecutorRequest::Act(action) => self.push(Output::Act(action)),
                 ExecutorRequest::Cancel(attempt) => self.push(Output::Cancel(attempt)),
                 ExecutorRequest::Drop(step) => self.send(&Message::Report(Report {
@@ -343,7 +343,11 @@ impl JobQueue {
         // waiting for the first run, which would then bring the operation back after the resource's
         // stop.
         let mut ended = Vec::new();
-        for (attempt, running) in self.running.iter().filter(|(_, it)| is_run(&it.job)) {
+        for (attempt, running) in self
+            .running
+            .iter()
+            .filter(|(_, running)| is_run(&running.job))
+        {
             ended.extend(running.job.step.map(ExecutorRequest::Drop));
             ended.push(ExecutorRequest::Cancel(*attempt));
         }

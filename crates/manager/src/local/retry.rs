@@ -127,7 +127,7 @@ impl Retries {
                 .resources
                 .get(&resource)
                 .and_then(History::failed_stop)
-                .is_some_and(|it| it.status == Execution::Error.op_status());
+                .is_some_and(|stop| stop.status == Execution::Error.op_status());
             if !own.has_failed(&resource) {
                 // An operator has cleaned the resource up already.
                 self.0.remove(&resource);

@@ -31,7 +31,7 @@ fn open(_: &Job) -> Gate {
 
 /// Formats started actions as `+operation` and cancelled ones as `-attempt`.
 fn names(list: Vec<ExecutorRequest>) -> Vec<String> {
-    let name = |it| match it {
+    let name = |request| match request {
         ExecutorRequest::Act(action) => alloc::format!("+{}", action.operation),
         ExecutorRequest::Cancel(attempt) => alloc::format!("-{}", attempt.0),
         ExecutorRequest::Drop((_, step)) => alloc::format!("#{step}"),

@@ -114,21 +114,25 @@ pub(crate) fn plan(situation: &PlanInput<'_>) -> Result<PlanResult, String> {
 /// host's routes.
 fn stop_deleted_sources_first(situation: &PlanInput<'_>, steps: &mut [placement::Step]) {
     let is_stop_of = |step: &placement::Step, kind: &str| {
-        step.task == "stop" && step.agent.as_ref().is_some_and(|(_, _, it)| &**it == kind)
+        step.task == "stop"
+            && step
+                .agent
+                .as_ref()
+                .is_some_and(|(_, _, agent)| &**agent == kind)
     };
     let is_deleted = |id: &str| situation.shared.config.agent_of(base_id(id)).is_none();
     let sources: Vec<_> = steps
         .iter()
         .enumerate()
-        .filter(|(_, it)| {
-            is_stop_of(it, "IPsrcaddr") && it.resource.as_deref().is_some_and(is_deleted)
+        .filter(|(_, step)| {
+            is_stop_of(step, "IPsrcaddr") && step.resource.as_deref().is_some_and(is_deleted)
         })
-        .map(|(place, it)| (place, it.node.clone()))
+        .map(|(place, step)| (place, step.node.clone()))
         .collect();
     for (place, node) in sources {
         for step in steps
             .iter_mut()
-            .filter(|it| it.node == node && is_stop_of(it, "IPaddr2"))
+            .filter(|step| step.node == node && is_stop_of(step, "IPaddr2"))
         {
             step.waits_for.push(place);
         }

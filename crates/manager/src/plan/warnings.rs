@@ -32,8 +32,9 @@ pub(crate) fn monitor_warnings(shared: &SharedState) -> impl Iterator<Item = Str
     let members = nodes.filter(|status| status.presence == Presence::Member);
     members.flat_map(|status| {
         status.resources.iter().filter_map(|(id, history)| {
-            let has_warning =
-                |it: &&Record| it.interval_ms > 0 && it.code == 0 && !it.reason.is_empty();
+            let has_warning = |record: &&Record| {
+                record.interval_ms > 0 && record.code == 0 && !record.reason.is_empty()
+            };
             let record = history.records().values().find(has_warning)?;
             Some(format!("{id} on {}: {}", status.name, record.reason))
         })

@@ -63,7 +63,7 @@ impl FatalStops {
 
     /// Returns true if no further node is fenced for failed stops.
     pub(crate) fn is_limit_reached(&self) -> bool {
-        let fencings = self.0.iter().map(|it| (it.at, &it.node));
+        let fencings = self.0.iter().map(|stop| (stop.at, &stop.node));
         fencings.collect::<BTreeSet<_>>().len() >= FENCINGS_MAX
     }
 
@@ -73,7 +73,7 @@ impl FatalStops {
             let names: BTreeSet<_> = self.0.iter().map(name).collect();
             names.into_iter().collect::<Vec<_>>().join(" and ")
         };
-        let (nodes, resources) = (all(|it| &it.node), all(|it| &it.resource));
+        let (nodes, resources) = (all(|stop| &stop.node), all(|stop| &stop.resource));
         self.is_limit_reached().then(|| {
             format!(
                 "failed stops no longer cause fencing: {nodes} were fenced because {resources} could not be stopped. Resources \

@@ -232,7 +232,7 @@ impl History {
                 // The scheduler compares the parameters of every record, also of an old probe that
                 // found the resource running.
                 let records = self.records_mut().values_mut();
-                for last in records.filter(|it| it.interval_ms == 0) {
+                for last in records.filter(|record| record.interval_ms == 0) {
                     last.digests.extend(record.digests.clone());
                 }
                 return;

@@ -248,7 +248,10 @@ impl SharedState {
             let Some(before) = before.filter(|before| !before.is_empty()) else {
                 continue;
             };
-            let known = state.history.iter().map(|it| base_id(&it.id).to_string());
+            let known = state
+                .history
+                .iter()
+                .map(|resource| base_id(&resource.id).to_string());
             let known: BTreeSet<String> = known.collect();
             for (id, history) in before {
                 if !known.contains(base_id(id)) && self.config.agent_of(id).is_some() {

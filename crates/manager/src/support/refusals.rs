@@ -135,7 +135,8 @@ fn dlm_users(cib: &Cib) -> impl Iterator<Item = String> {
             _ => return None,
         };
         let mut templates = cib.templates.iter();
-        let template = templates.find(|it| Some(it.attrs.id()) == primitive.attrs.get("template"));
+        let template =
+            templates.find(|template| Some(template.attrs.id()) == primitive.attrs.get("template"));
         let set = value(&primitive.params, name).or_else(|| value(&template?.params, name))?;
         let id = primitive.attrs.id();
         shared.contains(&set).then(|| {
@@ -406,7 +407,7 @@ pub(crate) mod tests {
 <nvpair id='n' name='fstype' value='{fstype}'/></instance_attributes></template><primitive id='fs' template='t'/>"
             );
             let all = warnings(&config(&[], &format!("{resources}{DEVICE}")));
-            let found = all.iter().filter(|it| it.contains(USES_DLM));
+            let found = all.iter().filter(|warning| warning.contains(USES_DLM));
             assert_eq!(found.count(), count, "{all:?}");
         }
     }

@@ -199,7 +199,7 @@ impl View {
         let history = winning_cluster_id(&self.hellos);
         let hellos = self.hellos.iter();
         hellos
-            .filter(move |(_, it)| ![0, history].contains(&it.cluster_id))
+            .filter(move |(_, hello)| ![0, history].contains(&hello.cluster_id))
             .map(|(node, _)| *node)
     }
 

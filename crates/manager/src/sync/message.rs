@@ -396,7 +396,7 @@ mod tests {
     fn messages_have_the_recorded_bytes() {
         let lines = messages()
             .into_iter()
-            .map(|it| alloc::format!("{:x}\n", Bytes::from(it.encode())));
+            .map(|message| alloc::format!("{:x}\n", Bytes::from(message.encode())));
         insta::assert_snapshot!(lines.collect::<String>());
         let hello = messages()[1].encode();
         assert_eq!(

@@ -71,11 +71,11 @@ impl Calls {
     /// Returns the first deadline.
     pub(super) fn deadline(&self) -> Option<Duration> {
         let times = [
-            self.commands.front().map(|it| it.1),
-            self.reads.front().map(|it| it.1),
-            self.peeks.front().map(|it| it.1),
-            self.skips.first().map(|it| it.1),
-            self.forces.first().map(|it| it.deadline),
+            self.commands.front().map(|&(_, deadline)| deadline),
+            self.reads.front().map(|&(_, deadline)| deadline),
+            self.peeks.front().map(|&(_, deadline)| deadline),
+            self.skips.first().map(|&(_, deadline, _)| deadline),
+            self.forces.first().map(|force| force.deadline),
         ];
         times.into_iter().flatten().min()
     }
@@ -87,7 +87,7 @@ impl Calls {
         replica: &mut Replica,
         mut report: impl FnMut(Report),
     ) {
-        while let Some((numbers, _)) = self.commands.pop_front_if(|it| it.1 <= now) {
+        while let Some((numbers, _)) = self.commands.pop_front_if(|(_, due)| *due <= now) {
             let first = replica.first_pending().max(*numbers.start());
             for number in first..=*numbers.end() {
                 let is_withdrawn = replica.withdraw(number);
@@ -98,18 +98,18 @@ impl Calls {
             }
         }
         for queue in [&mut self.reads, &mut self.peeks] {
-            while let Some((call, _)) = queue.pop_front_if(|it| it.1 <= now) {
+            while let Some((call, _)) = queue.pop_front_if(|(_, due)| *due <= now) {
                 report(Report::Call(call, Outcome::Unavailable));
             }
         }
-        let first_read = self.reads.front().map_or(u64::MAX, |it| it.0);
+        let first_read = self.reads.front().map_or(u64::MAX, |&(call, _)| call);
         replica.retain_reads(|call| call >= first_read);
         // The operator may go on in another way now, so these requests must not take effect later.
-        for (call, ..) in self.skips.extract_if(.., |it| it.1 <= now) {
+        for (call, ..) in self.skips.extract_if(.., |(_, due, _)| *due <= now) {
             replica.cancel_skip();
             report(Report::Call(call, Outcome::Unknown));
         }
-        for force in self.forces.extract_if(.., |it| it.deadline <= now) {
+        for force in self.forces.extract_if(.., |force| force.deadline <= now) {
             replica.cancel_force();
             if let Some(number) = force.command {
                 replica.withdraw(number);

@@ -392,13 +392,16 @@ impl ClusterProcess {
             .filter(|_| is_below_limit)?;
         let has_latecomer = voters
             .iter()
-            .any(|(node, it)| it.disk.is_none() && self.view.members.contains(&node));
+            .any(|(node, voter)| voter.disk.is_none() && self.view.members.contains(&node));
         let at = instance.members_since + CREATION_GRACE;
         if now < at && has_latecomer {
             self.creation_at = Some(self.creation_at.map_or(at, |other| other.min(at)));
             return None;
         }
-        let voters = voters.iter().map(|(node, it)| (node, it.disk)).collect();
+        let voters = voters
+            .iter()
+            .map(|(node, voter)| (node, voter.disk))
+            .collect();
         Some(ReplicaChange::Create {
             replaces,
             history,
@@ -445,8 +448,9 @@ impl ClusterProcess {
             .registry
             .replicas()
             .get(&instance.name)
-            .is_some_and(|it| {
-                it.is_final || it.is_in_memory && !instance.replica.members_past(1).is_empty()
+            .is_some_and(|record| {
+                record.is_final
+                    || record.is_in_memory && !instance.replica.members_past(1).is_empty()
             })
     }
 

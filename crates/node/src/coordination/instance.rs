@@ -197,7 +197,7 @@ impl ReplicaInstance {
             ReplicaInput::Applied(applied) => {
                 // A local read may have followed this batch, even if the replica goes back to a
                 // snapshot now.
-                self.seen = self.seen.map(|it| it.max(applied.commands()));
+                self.seen = self.seen.map(|seen| seen.max(applied.commands()));
                 self.replica.on_applied(now, *applied);
             }
             ReplicaInput::Compacted(file) => self.replica.on_compacted::<()>(now, Ok(file)),
@@ -247,7 +247,7 @@ impl ReplicaInstance {
             && token > self.owners_token + SPARE_FENCES as u64
         {
             self.owners_token = token;
-            let tokens: BTreeSet<u64> = registry.owned().map(|(.., it)| it.token).collect();
+            let tokens: BTreeSet<u64> = registry.owned().map(|(.., owned)| owned.token).collect();
             if fences > SPARE_FENCES + tokens.len() {
                 self.replica.command_if(
                     Condition::Owners(Owners {
@@ -402,7 +402,7 @@ impl ReplicaInstance {
                 replica::Output::Read(call) => {
                     let reads = &mut self.calls.reads;
                     // The read may have timed out meanwhile.
-                    if let Ok(at) = reads.binary_search_by_key(&call, |it| it.0) {
+                    if let Ok(at) = reads.binary_search_by_key(&call, |&(read, _)| read) {
                         reads.remove(at);
                         return Some(output);
                     }
@@ -423,12 +423,12 @@ impl ReplicaInstance {
     /// true if there were any.
     fn start_reads(&mut self, now: Duration) -> bool {
         let calls = &mut self.calls;
-        let last = calls.reads.back().map_or(0, |it| it.0);
+        let last = calls.reads.back().map_or(0, |&(read, _)| read);
         if last <= calls.started_read || self.replica.first_pending() <= self.fence_command {
             return false;
         }
         let started = replace(&mut calls.started_read, last);
-        let first = calls.reads.partition_point(|it| it.0 <= started);
+        let first = calls.reads.partition_point(|&(read, _)| read <= started);
         for (call, _) in calls.reads.range(first..) {
             self.replica.read(now, *call);
         }
@@ -450,18 +450,22 @@ impl ReplicaInstance {
         let first_pending = self.replica.first_pending();
         let commands = &mut self.calls.commands;
         while commands
-            .pop_front_if(|it| *it.0.end() < first_pending)
+            .pop_front_if(|(numbers, _)| *numbers.end() < first_pending)
             .is_some()
         {}
         let index = self.replica.commands();
-        for (call, ..) in self.calls.skips.extract_if(.., |it| it.2 <= index) {
+        for (call, ..) in self
+            .calls
+            .skips
+            .extract_if(.., |(.., skipped)| *skipped <= index)
+        {
             outbox.outputs.push_back(Output::Report(
                 self.id,
                 Report::Call(call, Outcome::Skipped),
             ));
         }
         // A state that was loaded from a snapshot has to apply the later commands again first.
-        if self.replica.has_state() && self.seen.is_some_and(|it| it <= index) {
+        if self.replica.has_state() && self.seen.is_some_and(|seen| seen <= index) {
             self.seen = Some(index);
             let read = |(call, _)| Output::Replica(self.id, replica::Output::Read(call));
             outbox.outputs.extend(self.calls.peeks.drain(..).map(read));

@@ -12,7 +12,7 @@
 //!
 //! The [`Coordinator`] never calls the program, and touches no file. It returns that work as
 //! [`Output`]s, and goes on acknowledging entries and renewing leases until the results come back
-//! as [`Input`]s. A [`Node`](crate::stack::Node) connects it to its ring. The exhaustive check
+//! as [`Input`]s. A [`Node`](crate::Node) connects it to its ring. The exhaustive check
 //! connects it to a model of the ring.
 
 mod calls;
@@ -273,7 +273,7 @@ impl Coordinator {
         if let Some(content) = Topic::Leases.content(datagram) {
             self.is_cluster_touched = true;
             let cluster = self.cluster.as_mut();
-            return cluster.map_or(Some(()), |it| it.on_datagram(now, content));
+            return cluster.map_or(Some(()), |cluster| cluster.on_datagram(now, content));
         }
         let content = Topic::Replicas.content(datagram)?;
         let ((from, frames), mut is_decoded) = (postcard::take_from_bytes(content).ok()?, true);
@@ -310,7 +310,9 @@ impl Coordinator {
     /// of the replicas.
     pub fn on_members(&mut self, now: Duration, group: &GroupName, members: BTreeSet<u32>) -> bool {
         let instance = self.replica_mut(group);
-        instance.map(|it| it.on_members(now, members)).is_some()
+        instance
+            .map(|instance| instance.on_members(now, members))
+            .is_some()
     }
 
     /// Sets the shortest lease that this process asks for.
@@ -324,9 +326,9 @@ impl Coordinator {
     /// Returns when to call [`Coordinator::on_timeout`].
     pub fn poll_timeout(&self) -> Option<Duration> {
         let times = [
-            self.deadlines.first().map(|it| it.0),
+            self.deadlines.first().map(|&(due, _)| due),
             self.peers.poll_timeout(),
-            self.cluster.as_ref().and_then(|it| it.due),
+            self.cluster.as_ref().and_then(|cluster| cluster.due),
         ];
         times.into_iter().flatten().min()
     }
@@ -334,13 +336,13 @@ impl Coordinator {
     /// Handles the deadlines that have passed. An early call does no harm.
     pub fn on_timeout(&mut self, now: Duration) {
         let is_due = |due: Option<Duration>| due.is_some_and(|at| at <= now);
-        for (_, id) in self.deadlines.iter().take_while(|it| it.0 <= now) {
+        for (_, id) in self.deadlines.iter().take_while(|(due, _)| *due <= now) {
             if let Some(instance) = self.replicas.get_mut(id) {
                 instance.on_timeout(now, &mut self.outbox);
                 self.touched.insert(*id);
             }
         }
-        if let Some(cluster) = self.cluster.as_mut().filter(|it| is_due(it.due)) {
+        if let Some(cluster) = self.cluster.as_mut().filter(|cluster| is_due(cluster.due)) {
             if cluster.on_timeout(now, &mut self.outbox) {
                 self.touched.extend(self.replicas.keys().copied());
             }
@@ -433,7 +435,7 @@ impl Coordinator {
                 && self
                     .cluster
                     .as_ref()
-                    .is_some_and(|it| it.is_created(instance)),
+                    .is_some_and(|cluster| cluster.is_created(instance)),
             outbox,
         );
         if due != instance.due {
@@ -442,7 +444,7 @@ impl Coordinator {
         }
         if fitness != instance.fitness {
             self.not_fit.insert(id, instance.fitness);
-            self.not_fit.retain(|_, it| *it != Fitness::Fit);
+            self.not_fit.retain(|_, fitness| *fitness != Fitness::Fit);
             self.is_cluster_touched = true;
         }
         let Some(cluster) = &mut self.cluster else {
@@ -467,8 +469,11 @@ impl Coordinator {
         if let Some(cluster) = &mut self.cluster {
             let registry = self.replicas.get_mut(&ReplicaId::REGISTRY);
             let registry = registry.expect("the cluster ends with its registry");
-            let is_unfit =
-                cluster.view.is_drained || self.not_fit.values().any(|it| *it == Fitness::Unfit);
+            let is_unfit = cluster.view.is_drained
+                || self
+                    .not_fit
+                    .values()
+                    .any(|fitness| *fitness == Fitness::Unfit);
             cluster
                 .member
                 .set_fitness(match (is_unfit, self.not_fit.is_empty()) {
@@ -481,7 +486,10 @@ impl Coordinator {
             }
         }
         if self.leaving == Leaving::Resigning
-            && self.cluster.as_ref().is_none_or(|it| it.has_left(now))
+            && self
+                .cluster
+                .as_ref()
+                .is_none_or(|cluster| cluster.has_left(now))
         {
             self.leaving = Leaving::Resigned;
             if let Some(cluster) = self.cluster.take() {
@@ -509,7 +517,7 @@ impl Coordinator {
 
     /// Returns a replica that runs.
     pub fn replica(&self, id: ReplicaId) -> Option<&Replica> {
-        self.replicas.get(&id).map(|it| &it.replica)
+        self.replicas.get(&id).map(|instance| &instance.replica)
     }
 
     /// Returns the condition of a replica that runs.
@@ -527,7 +535,7 @@ impl Coordinator {
         if status.unavailability == Some(UnavailabilityReason::NotCreated)
             && self
                 .view()
-                .is_some_and(|it| it.registry.replicas().is_full())
+                .is_some_and(|view| view.registry.replicas().is_full())
         {
             status.unavailability = Some(UnavailabilityReason::TooMany);
         }
@@ -541,7 +549,7 @@ impl Coordinator {
 
     /// Returns what this node knows of its cluster, while that runs.
     pub fn view(&self) -> Option<&View> {
-        self.cluster.as_ref().map(|it| &it.view)
+        self.cluster.as_ref().map(|cluster| &cluster.view)
     }
 
     /// Returns true if all replicas have added `node` as a voter, or have removed it if

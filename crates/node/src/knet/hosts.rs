@@ -55,7 +55,7 @@ impl PeerHosts {
 
     /// Returns true if a timer of the host at `index` may be due.
     pub(crate) fn may_be_due(&self, index: usize, now: Instant) -> bool {
-        self.summaries[index].is_none_or(|it| it.due <= now)
+        self.summaries[index].is_none_or(|summary| summary.due <= now)
     }
 
     /// Returns the timer summaries of all peers. `summarise` computes the summaries that aren't

@@ -89,11 +89,11 @@ impl WireIdentity {
         let (generation, rest) = rest.split_first_chunk()?;
         let (to, rest) = rest.split_first_chunk()?;
         Some(Self {
-            cluster: Some(u64::from_be_bytes(*cluster)).filter(|it| *it != 0),
+            cluster: Some(u64::from_be_bytes(*cluster)).filter(|id| *id != 0),
             disk: u64::from_be_bytes(*disk),
-            generation: Some(u128::from_be_bytes(*generation)).filter(|it| *it != 0),
+            generation: Some(u128::from_be_bytes(*generation)).filter(|id| *id != 0),
             to: u16::from_be_bytes(*to),
-            retired: Some(u64::from_be_bytes(*rest.first_chunk()?)).filter(|it| *it != 0),
+            retired: Some(u64::from_be_bytes(*rest.first_chunk()?)).filter(|id| *id != 0),
         })
     }
 }
@@ -118,7 +118,7 @@ impl Adoption {
         // can never give this node a state.
         if self
             .chosen
-            .is_none_or(|it| self.peers_of(now, cluster) > self.peers_of(now, it))
+            .is_none_or(|chosen| self.peers_of(now, cluster) > self.peers_of(now, chosen))
         {
             self.chosen = Some(cluster);
         }
@@ -128,12 +128,12 @@ impl Adoption {
     fn peers_of(&self, now: Instant, cluster: u64) -> usize {
         self.answers
             .values()
-            .filter(|(it, at)| *it == cluster && now - *at < ADOPTION_TIME)
+            .filter(|(answered, at)| *answered == cluster && now - *at < ADOPTION_TIME)
             .count()
     }
 
     fn cluster(&self, now: Instant) -> Option<u64> {
-        self.chosen.filter(|it| self.peers_of(now, *it) > 0)
+        self.chosen.filter(|chosen| self.peers_of(now, *chosen) > 0)
     }
 }
 

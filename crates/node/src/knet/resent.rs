@@ -47,16 +47,22 @@ impl Resent {
         let index = self.0.iter().position(|(known, _)| known == head);
         let known = index.and_then(|index| self.0.remove(index));
         // The number changes after `COPIES_MIN` copies, and again whenever their count has doubled.
-        let goes_on = |it: &Copies| {
-            (it.count < COPIES_MIN || !it.count.is_power_of_two())
-                && fresh.wrapping_sub(it.number) < u32::from(WINDOW / 4)
+        let goes_on = |copies: &Copies| {
+            (copies.count < COPIES_MIN || !copies.count.is_power_of_two())
+                && fresh.wrapping_sub(copies.number) < u32::from(WINDOW / 4)
         };
         let copies = match known {
-            Some((_, Some(it))) if (it.payload, &it.message[..]) == (payload, message) => {
+            Some((_, Some(copies)))
+                if (copies.payload, &copies.message[..]) == (payload, message) =>
+            {
                 Some(Copies {
-                    number: if goes_on(&it) { it.number } else { fresh },
-                    count: it.count.wrapping_add(1),
-                    ..it
+                    number: if goes_on(&copies) {
+                        copies.number
+                    } else {
+                        fresh
+                    },
+                    count: copies.count.wrapping_add(1),
+                    ..copies
                 })
             }
             Some(_) if is_ordered(head) => Some(Copies {
@@ -69,7 +75,7 @@ impl Resent {
         };
         let number = copies
             .as_ref()
-            .map_or((fresh, 0), |it| (it.number, it.count));
+            .map_or((fresh, 0), |copies| (copies.number, copies.count));
         if self.0.len() == MESSAGES_MAX {
             self.0.pop_front();
         }

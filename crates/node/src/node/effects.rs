@@ -127,7 +127,11 @@ impl Node {
         let survives_any_loss = |options: &totem::quorum::Options| {
             let exclusivity = options.exclusivity();
             present.iter().all(|lost| {
-                let rest: Vec<_> = present.iter().copied().filter(|it| it != lost).collect();
+                let rest: Vec<_> = present
+                    .iter()
+                    .copied()
+                    .filter(|node| node != lost)
+                    .collect();
                 let is_half_of_pair = options.two_node != 0 && rest.len() == 1;
                 is_half_of_pair || exclusivity.basis(&rest).is_some()
             })

@@ -61,7 +61,11 @@ impl Node {
         }
         // A node that has quorum keeps its rule, and with it the length of its leases.
         let mut agreement = self.agreement.as_deref_mut();
-        if !self.members.is_quorate && !agreement.as_mut().is_some_and(|it| it.confirm_off(node)) {
+        if !self.members.is_quorate
+            && !agreement
+                .as_mut()
+                .is_some_and(|agreement| agreement.confirm_off(node))
+        {
             return Err(InputError::NoQuorum);
         }
         #[cfg(feature = "resources")]

@@ -73,7 +73,10 @@ impl Setup {
     /// If the nodelist, the packet size or the quorum options are invalid.
     pub fn start(self, now: Instant) -> Result<Node, ConfigError> {
         let stack = Stack::new(self.config, self.resources, self.stable, self.seed, now)?;
-        let notice = self.agreement.as_ref().and_then(|it| it.override_notice());
+        let notice = self
+            .agreement
+            .as_ref()
+            .and_then(|agreement| agreement.override_notice());
         Ok(Node {
             links: self.links,
             agreement: self.agreement,

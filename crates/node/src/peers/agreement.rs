@@ -374,7 +374,11 @@ impl Agreement {
 
     /// Returns the members that aren't known to have stored this node's list.
     fn unconfirmed(&self) -> impl Iterator<Item = NodeId> {
-        let has_list = |node: &NodeId| self.heard.get(node).is_some_and(|it| it.rank == self.rank);
+        let has_list = |node: &NodeId| {
+            self.heard
+                .get(node)
+                .is_some_and(|status| status.rank == self.rank)
+        };
         self.others().filter(move |node| !has_list(node))
     }
 
@@ -573,8 +577,13 @@ impl Agreement {
             self.check_new_node(*id, peer, change.removed)
                 .map_err(PeerChangeError::Invalid)?;
             // If the node's removal hasn't taken effect yet, this change cancels that removal.
-            goal.nodes
-                .extend(self.list.counted.nodes.get(id).map(|it| (*id, it.clone())));
+            goal.nodes.extend(
+                self.list
+                    .counted
+                    .nodes
+                    .get(id)
+                    .map(|peer| (*id, peer.clone())),
+            );
         }
         Timing::resolve(&self.settings.timing, goal.nodes.len())
             .map_err(|why| PeerChangeError::Invalid(why.to_string()))?;
@@ -587,7 +596,7 @@ impl Agreement {
         let address = new.address.as_deref().unwrap_or_default();
         let parsed = address.parse::<SocketAddr>().ok();
         let is_word = |text: &str| (2..=260).contains(&text.len()) && !text.contains([' ', '\n']);
-        let is_host = |it: SocketAddr| !it.ip().is_unspecified() && it.port() != 0;
+        let is_host = |socket: SocketAddr| !socket.ip().is_unspecified() && socket.port() != 0;
         if !parsed.map_or(self.settings.resolves_names && is_word(address), is_host) {
             return Err(format!("node {id} can't be reached at {address:?}"));
         }
@@ -821,7 +830,7 @@ impl Agreement {
         use core::hash::Hash;
 
         let request = self.request.as_ref();
-        let request = request.map(|it| (&it.base, &it.goal, it.has_begun));
+        let request = request.map(|request| (&request.base, &request.goal, request.has_begun));
         (self.rank, &self.storing, &self.ring, &self.heard).hash(hasher);
         (request, self.departure, &self.lingering).hash(hasher);
     }

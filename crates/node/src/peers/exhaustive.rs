@@ -193,7 +193,7 @@ impl World {
                 actions.extend([Action::Restart(index, false), Action::Leave(index)]);
             }
             // A node that forgets a change of the nodes counts by its outdated settings.
-            if case.changes.is_empty() && self.hosts.iter().all(|it| it.stored.is_some()) {
+            if case.changes.is_empty() && self.hosts.iter().all(|host| host.stored.is_some()) {
                 actions.push(Action::Restart(index, true));
             }
         }

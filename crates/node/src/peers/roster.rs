@@ -146,8 +146,8 @@ impl Roster {
         writeln!(text, "{title} {}", self.rule)?;
         self.nodes.iter().try_for_each(|(id, peer)| {
             let role = if peer.is_witness { "witness" } else { "node" };
-            let [first, second] =
-                [&peer.address, &peer.second_address].map(|it| it.as_deref().unwrap_or("-"));
+            let [first, second] = [&peer.address, &peer.second_address]
+                .map(|address| address.as_deref().unwrap_or("-"));
             writeln!(text, "{role} {id} {first} {second}")
         })
     }

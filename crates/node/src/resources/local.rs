@@ -138,7 +138,7 @@ impl LocalResource {
         self.waiting
             .take_if(|(action, _)| action.attempt == attempt);
         if let Some(task) = &mut self.running {
-            task.attempt.take_if(|it| *it == attempt);
+            task.attempt.take_if(|awaited| *awaited == attempt);
         }
     }
 
@@ -181,7 +181,7 @@ impl LocalResource {
         outcome: &Outcome,
         effects: &mut Effects,
     ) -> bool {
-        let Some(task) = self.running.take_if(|it| it.id == id) else {
+        let Some(task) = self.running.take_if(|task| task.id == id) else {
             return false;
         };
         let (is_leased, mut status) = (self.declared.is_leased, exit_status(outcome));
@@ -260,7 +260,7 @@ impl LocalResource {
                 Some(
                     action
                         .lease
-                        .map_or(Duration::MAX, |it| it.until.since(Instant::ZERO)),
+                        .map_or(Duration::MAX, |lease| lease.until.since(Instant::ZERO)),
                 ),
                 effects,
             );
@@ -283,7 +283,7 @@ impl LocalResource {
             Operation::Start
                 if action
                     .lease
-                    .is_some_and(|it| it.until.since(Instant::ZERO) <= now) =>
+                    .is_some_and(|lease| lease.until.since(Instant::ZERO) <= now) =>
             {
                 too_late()
             }

@@ -44,7 +44,11 @@ fn failure_of(
     unplugged: &[(&str, &str)],
 ) -> Option<Failure> {
     let history = status.resources.get(resource);
-    let records = || history.into_iter().flat_map(|it| it.records().values());
+    let records = || {
+        history
+            .into_iter()
+            .flat_map(|history| history.records().values())
+    };
     // A probe that finds the resource running has an unexpected result too, but is no failure.
     let failed = records().filter(|record| record.failed() && record.code != 0);
     let (reason, has_recovered) = match failed.max_by_key(|record| record.call) {
@@ -85,7 +89,7 @@ impl Placement {
         // A resource that nobody declares any more is still shown until it has stopped.
         let held = members(manager).flat_map(|(_, status)| status.possibly_held());
         let names = (configured
-            .map(|it| it.attrs().id())
+            .map(|resource| resource.attrs().id())
             .chain(declared)
             .chain(held))
         .filter(|name| *name != FENCE_DEVICE);
@@ -151,13 +155,13 @@ pub fn explain(stack: &Stack, placement: &Placement, resource: &str) -> Option<E
         ..Options::default()
     };
     let (changes, reasons) = place(&manager.cib_to_place(), &options)
-        .map(|it| (it.changes, it.reasons))
+        .map(|placed| (placed.changes, placed.reasons))
         .unwrap_or_default();
     let unplugged = manager.unplugged();
     let describe = |(id, status): (&NodeId, &NodeStatus)| {
         let scores = reasons
             .iter()
-            .filter(|it| &*it.resource == resource && *it.node == *status.name)
+            .filter(|reason| &*reason.resource == resource && *reason.node == *status.name)
             // A witness or an absent node declares nothing, so its state says all.
             .filter(|_| status.presence == Presence::Member)
             .filter(|_| !status.attributes.contains_key(WITNESS));
@@ -168,7 +172,9 @@ pub fn explain(stack: &Stack, placement: &Placement, resource: &str) -> Option<E
         (
             *id,
             (state_of(status).map(String::from).into_iter())
-                .chain(failure_of((*id, status), resource, &unplugged).map(|it| it.reason))
+                .chain(
+                    failure_of((*id, status), resource, &unplugged).map(|failure| failure.reason),
+                )
                 .chain(unfenced)
                 .chain(scores.filter_map(score_text))
                 .collect(),
@@ -188,19 +194,19 @@ fn summary(
     (resource, node): (&str, Option<NodeId>),
     changes: &[Change],
 ) -> String {
-    let change = changes.iter().find(|it| &*it.resource == resource);
+    let change = changes.iter().find(|change| &*change.resource == resource);
     let fenced = changes
         .iter()
-        .find(|it| it.verb == Verb::Fence)
-        .and_then(|it| it.source.as_ref());
+        .find(|change| change.verb == Verb::Fence)
+        .and_then(|change| change.source.as_ref());
     let is_configured = manager
         .shared()
         .config
         .document()
         .resources
         .iter()
-        .any(|it| it.attrs().id() == resource);
-    let detail = match (change, change.and_then(|it| it.dest.as_ref())) {
+        .any(|configured| configured.attrs().id() == resource);
+    let detail = match (change, change.and_then(|change| change.dest.as_ref())) {
         _ if !manager.is_settled() => Some("the members are changing".into()),
         _ if !is_quorate => Some("this node's partition has no quorum".into()),
         _ if !is_configured => Some("the members haven't put its declaration into force".into()),
@@ -234,7 +240,7 @@ fn summary(
     format!(
         "{resource} runs {place}{}",
         detail
-            .map(|it: String| format!(": {it}"))
+            .map(|detail: String| format!(": {detail}"))
             .unwrap_or_default()
     )
 }

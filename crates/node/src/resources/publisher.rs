@@ -196,7 +196,9 @@ impl Publisher {
     /// Returns when an attribute of this node changes by itself.
     pub(super) fn poll_timeout(&self, now: Duration) -> Option<Duration> {
         let hold_offs = self.hold_offs.values();
-        hold_offs.filter_map(|(_, it)| it.end(now)).min()
+        hold_offs
+            .filter_map(|(_, hold_off)| hold_off.end(now))
+            .min()
     }
 
     /// Returns the next change to submit, if any.
@@ -224,7 +226,7 @@ impl Publisher {
             let history = own.resources.get(name);
             let seen = Observation {
                 is_banned: own.fail_count(name) >= *threshold,
-                runs: history.is_some_and(|it| it.digest_if_running().is_some()),
+                runs: history.is_some_and(|history| history.digest_if_running().is_some()),
                 is_published: own.attributes.contains_key(&format!("{AVOID}{name}")),
             };
             hold_off.observe(now, seen);
@@ -234,7 +236,8 @@ impl Publisher {
     fn next_attribute(&self, now: Duration, own: &NodeStatus) -> Option<Change> {
         let wanted = self.attributes(now);
         let mut names = wanted.keys().chain(own.attributes.keys());
-        let name = names.find(|it| is_own(it) && own.attributes.get(*it) != wanted.get(*it))?;
+        let name =
+            names.find(|name| is_own(name) && own.attributes.get(*name) != wanted.get(*name))?;
         Some(Change::Attribute {
             node: own.name.clone(),
             name: name.clone(),

@@ -242,7 +242,7 @@ impl Supervisor {
         let (name, mut changes) = (format!("{AVOID}{resource}"), Vec::new());
         let failed = members(manager).filter(|(id, _)| {
             let mut failures = self.placement.failures.iter();
-            failures.any(|it| it.node == **id && it.resource == resource)
+            failures.any(|failure| failure.node == **id && failure.resource == resource)
         });
         // A cleanup makes the members probe the resource again, which healthy nodes don't need.
         for (_, status) in failed {
@@ -288,7 +288,7 @@ impl Supervisor {
     pub fn leave_addresses_to_caller(&mut self) {
         self.addresses.extend(
             self.resources
-                .extract_if(.., |_, it| it.is_address())
+                .extract_if(.., |_, resource| resource.is_address())
                 .map(|(name, _)| name),
         );
     }
@@ -340,7 +340,7 @@ impl Supervisor {
             manager::Output::Cancel(attempt) => {
                 self.resources
                     .values_mut()
-                    .for_each(|it| it.cancel(attempt));
+                    .for_each(|resource| resource.cancel(attempt));
                 return Some(output);
             }
             manager::Output::Event(_) => {
@@ -418,7 +418,7 @@ impl Supervisor {
         } else if !self
             .resources
             .values_mut()
-            .any(|it| it.on_done(now, id, outcome, &mut self.effects))
+            .any(|resource| resource.on_done(now, id, outcome, &mut self.effects))
         {
             return Err(InputError::NotAwaited);
         }
@@ -439,7 +439,7 @@ impl Supervisor {
         if self.effects.answers.is_empty() {
             self.resources
                 .values_mut()
-                .for_each(|it| it.advance(now, &mut self.effects));
+                .for_each(|resource| resource.advance(now, &mut self.effects));
             self.report_placement(manager);
         }
         for (resource, why) in self.effects.failed_stops.drain(..) {

@@ -116,13 +116,18 @@ impl Union {
     /// Adds a resource by one of its lines, and returns the constraints of that line.
     fn choose(&mut self, name: &str, mut offers: Vec<Offer<'_>>, old: &Cib) -> Vec<Constraint> {
         let known = old.resources.iter().find_map(|resource| match resource {
-            cib::Resource::Primitive(it) if it.attrs.id() == name => {
-                it.meta.iter().find_map(|set| set.get(DIGEST))
+            cib::Resource::Primitive(primitive) if primitive.attrs.id() == name => {
+                primitive.meta.iter().find_map(|set| set.get(DIGEST))
             }
             _ => None,
         });
-        offers
-            .sort_by_cached_key(|it| (!it.is_available, known != Some(&digest(it.line)), it.node));
+        offers.sort_by_cached_key(|offer| {
+            (
+                !offer.is_available,
+                known != Some(&digest(offer.line)),
+                offer.node,
+            )
+        });
         let mut lines = offers.iter().map(|offer| offer.line);
         let readable = lines.find_map(|line| Some((line, Resource::from_line(line)?)));
         let Some((chosen, (resource, constraints))) = readable else {
@@ -211,7 +216,9 @@ impl Declaration {
         let kinds = kinds.map(|resource| (&*resource.name, resource.kind()));
         let kinds = kinds.chain(self.can_fence.then(|| (FENCE_DEVICE, FENCES.into())));
         let lines = self.resources.iter();
-        let text = lines.map(|it| it.to_line(&self.constraints)).collect();
+        let text = lines
+            .map(|resource| resource.to_line(&self.constraints))
+            .collect();
         let attributes = kinds.map(|(name, kind)| (format!("{RUNS}{name}"), kind));
         attributes.chain([(DECLARATION.into(), text)]).collect()
     }
@@ -258,7 +265,9 @@ impl Declaration {
         };
         let starts = |name: &str| {
             let mut changes = placed.changes.iter();
-            changes.any(|it| &*it.resource == name && it.verb == Verb::Start && !it.blocked)
+            changes.any(|change| {
+                &*change.resource == name && change.verb == Verb::Start && !change.blocked
+            })
         };
         let names = self.resources.iter().map(Resource::name);
         names

@@ -56,13 +56,15 @@ impl Stack {
                 Break(Ok(()))
             }
             // No local process may act in the name of a replica.
-            (Input::JoinGroup { pid, group }, Some(it)) if it.is_process(pid, &group) => {
+            (Input::JoinGroup { pid, group }, Some(coordinator))
+                if coordinator.is_process(pid, &group) =>
+            {
                 Break(Err(Rejected::Join(JoinError::AlreadyIn)))
             }
             (
                 Input::LeaveGroup { pid, group, .. } | Input::Multicast { pid, group, .. },
-                Some(it),
-            ) if it.is_process(pid, &group) => Break(Err(Rejected::NotInGroup)),
+                Some(coordinator),
+            ) if coordinator.is_process(pid, &group) => Break(Err(Rejected::NotInGroup)),
             (input, _) => Continue(input),
         }
     }
@@ -123,7 +125,7 @@ impl Stack {
         while let Some(output) = self
             .coordinator
             .as_mut()
-            .and_then(|it| it.poll_output(time))
+            .and_then(|coordinator| coordinator.poll_output(time))
         {
             match output {
                 coordination::Output::Transmit { to, bytes } => {

@@ -198,7 +198,10 @@ impl Stack {
             return None;
         }
         let manager = self.resources.as_ref().and_then(Resources::poll_timeout);
-        let coordinator = self.coordinator.as_ref().and_then(|it| it.poll_timeout());
+        let coordinator = self
+            .coordinator
+            .as_ref()
+            .and_then(|coordinator| coordinator.poll_timeout());
         let coordinator = coordinator.map(|at| Instant::ZERO + at);
         [self.engine.poll_timeout(), manager, coordinator]
             .into_iter()
@@ -297,7 +300,7 @@ impl Stack {
         if self
             .coordinator
             .as_mut()
-            .is_some_and(|it| it.finish_leaving())
+            .is_some_and(|coordinator| coordinator.finish_leaving())
         {
             self.feed(now, Input::Leave)
                 .expect("a node may always leave");

@@ -15,7 +15,7 @@ fn started(nodes: u32, links: u8) -> Network {
 /// Returns the datagrams that node 2 has sent to node 1.
 fn recorded(network: &Network) -> Vec<Datagram> {
     let log = network.log.iter();
-    log.filter(|it| (it.from, it.to) == (2, 1))
+    log.filter(|sent| (sent.from, sent.to) == (2, 1))
         .cloned()
         .collect()
 }

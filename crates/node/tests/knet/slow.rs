@@ -101,7 +101,11 @@ fn a_large_cluster_starts_with_few_packets() {
     let ups = network.events.iter();
     let ups = ups.filter(|(_, _, event)| matches!(event, Event::LinkUp { .. }));
     assert_eq!(ups.count(), 16 * 15);
-    let routes = network.log.iter().filter(|it| it.bytes[1] == 0x86).count();
+    let routes = network
+        .log
+        .iter()
+        .filter(|sent| sent.bytes[1] == 0x86)
+        .count();
     assert!(routes <= 16 * 15 * 3, "{routes} advertisements");
 }
 

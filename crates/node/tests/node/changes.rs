@@ -318,10 +318,11 @@ fn a_running_node_adds_and_withdraws_a_resource() {
     cluster.input(3, Input::Withdraw("cache")).unwrap();
     cluster.until(|it| it.server_of("cache") == Some(2));
     cluster.input(2, Input::Withdraw("cache")).unwrap();
-    cluster.until(|it| {
-        it.processes
+    cluster.until(|cluster| {
+        cluster
+            .processes
             .values()
-            .all(|it| it.placement.resources.len() == 1)
+            .all(|process| process.placement.resources.len() == 1)
     });
     assert!(cluster.processes[&2].started.is_empty());
     assert!(cluster.input(2, Input::Withdraw("cache")).is_err());

@@ -190,7 +190,10 @@ impl Cluster {
 
     pub(crate) fn holder_of(&self, resource: &str) -> Option<u32> {
         let may_act = |process: &Process| process.leases.get(resource) > Some(&self.now);
-        let mut holders = self.processes.iter().filter(|(_, it)| may_act(it));
+        let mut holders = self
+            .processes
+            .iter()
+            .filter(|(_, process)| may_act(process));
         let holder = holders.next().map(|(id, _)| *id);
         let second = holders.next().map(|(id, _)| id);
         assert_eq!(second, None, "{holder:?} has {resource} at {:?}", self.now);
@@ -250,7 +253,10 @@ impl Cluster {
             }
             self.finish_work(me);
         }
-        let leases = self.processes.values().flat_map(|it| it.leases.keys());
+        let leases = self
+            .processes
+            .values()
+            .flat_map(|process| process.leases.keys());
         leases.for_each(|resource| _ = self.holder_of(resource));
     }
 
@@ -283,7 +289,7 @@ impl Cluster {
         let timer = self
             .processes
             .get(&me)
-            .and_then(|it| it.node.poll_timeout());
+            .and_then(|process| process.node.poll_timeout());
         if timer.is_some_and(|at| at <= Instant::ZERO + now) {
             self.input(me, Input::Timeout).unwrap();
         }
@@ -327,7 +333,9 @@ impl Cluster {
             match output {
                 Output::Transmit(datagram) => {
                     let bytes = &datagram.bytes;
-                    assert!(bytes.len() <= 1280 && !bytes.windows(6).any(|it| it == b"worker"));
+                    assert!(
+                        bytes.len() <= 1280 && !bytes.windows(6).any(|window| window == b"worker")
+                    );
                     self.network.push((me, datagram));
                 }
                 Output::Store(bytes) => {
@@ -380,13 +388,15 @@ impl Cluster {
     /// Runs until all processes are in one ring with quorum, and all resources run.
     #[track_caller]
     pub(crate) fn until_whole(&mut self) {
-        self.until(|it| {
-            it.processes.values().all(|process| {
+        self.until(|cluster| {
+            cluster.processes.values().all(|process| {
                 let (members, resources) = (process.node.members(), &process.placement.resources);
                 members.is_quorate
-                    && members.present.len() == it.processes.len()
+                    && members.present.len() == cluster.processes.len()
                     && resources.values().all(Option::is_some)
-                    && resources.keys().all(|name| it.server_of(name).is_some())
+                    && resources
+                        .keys()
+                        .all(|name| cluster.server_of(name).is_some())
             })
         });
     }

@@ -96,7 +96,11 @@ impl Life {
         ids.extend(added.map(|(id, _)| id));
         let rule = self.draw_rule(&ids);
         let mut witnesses: BTreeSet<_> = ids.iter().copied().collect();
-        let was_witness = |id: u32| list.peers.get(&NodeId(id)).is_some_and(|it| it.is_witness);
+        let was_witness = |id: u32| {
+            list.peers
+                .get(&NodeId(id))
+                .is_some_and(|peer| peer.is_witness)
+        };
         let is_successor = change.removed().is_some() && was_witness(old);
         witnesses.retain(|id| {
             was_witness(*id) || added == Some((*id, true)) || *id == new && is_successor
@@ -125,7 +129,7 @@ impl Life {
     fn may_start(&self, me: u32) -> bool {
         let mut running = self.cluster.processes.keys();
         self.cluster.disks.contains_key(&me)
-            || running.any(|it| self.cluster.peers(*it).contains(&me))
+            || running.any(|node| self.cluster.peers(*node).contains(&me))
     }
 
     fn act(&mut self) {
@@ -183,7 +187,7 @@ impl Life {
             self.cluster.pass(30);
         }
         let mut running = self.cluster.processes.keys();
-        let quorate = running.find(|it| self.cluster.is_quorate(**it));
+        let quorate = running.find(|node| self.cluster.is_quorate(**node));
         let listed = self.cluster.peers(*quorate.expect("some node has quorum"));
         self.cluster.processes.retain(|id, _| listed.contains(id));
         self.cluster.until_whole();
@@ -196,7 +200,8 @@ impl Life {
 /// `RINGWRIGHT_SEED` is the first seed, and `RINGWRIGHT_SCHEDULES` the number of seeds.
 #[test]
 fn no_life_has_two_holders_or_ends_without_one() {
-    let number = |name, default| std::env::var(name).map_or(default, |it| it.parse().unwrap());
+    let number =
+        |name, default| std::env::var(name).map_or(default, |value| value.parse().unwrap());
     let first = number("RINGWRIGHT_SEED", 0);
     for seed in first..first + number("RINGWRIGHT_SCHEDULES", 30) {
         eprintln!("RINGWRIGHT_SEED={seed}");

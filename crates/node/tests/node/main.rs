@@ -41,12 +41,12 @@ fn standby_and_leaving_wait_for_no_lease() {
         let (_, time) = cluster.fail_over(|it, old| it.input(old, input).unwrap());
         assert!(time < Duration::from_millis(200), "{time:?}");
     }
-    cluster.until(|it| {
-        it.processes.len() == 2
-            && it
+    cluster.until(|cluster| {
+        cluster.processes.len() == 2
+            && cluster
                 .processes
                 .values()
-                .all(|it| it.node.members().present.len() == 2)
+                .all(|process| process.node.members().present.len() == 2)
     });
 }
 
@@ -111,12 +111,17 @@ fn messages_have_one_order_and_mistakes_are_refused() {
     for (me, len) in [(1, 100_000), (2, 0), (3, 5), (1, 6)] {
         cluster.input(me, Input::Multicast(&long[..len])).unwrap();
     }
-    cluster.until(|it| it.processes.values().all(|it| it.messages.len() == 4));
+    cluster.until(|cluster| {
+        cluster
+            .processes
+            .values()
+            .all(|process| process.messages.len() == 4)
+    });
     assert!(
         cluster
             .processes
             .values()
-            .all(|it| it.messages == cluster.processes[&1].messages)
+            .all(|process| process.messages == cluster.processes[&1].messages)
     );
 }
 
@@ -257,11 +262,11 @@ fn a_node_without_stored_state_reuses_no_ring_ids() {
 fn each_ring_has_one_id_and_says_why_a_node_has_left() {
     let faults: [(fn(&mut Cluster), _); 3] = [
         (
-            |it| it.input(3, Input::Shutdown).unwrap(),
+            |cluster| cluster.input(3, Input::Shutdown).unwrap(),
             LeaveReason::Shutdown,
         ),
-        (|it| it.start(3), LeaveReason::Restarted),
-        (|it| _ = it.cut.insert(3), LeaveReason::Silent),
+        (|cluster| cluster.start(3), LeaveReason::Restarted),
+        (|cluster| _ = cluster.cut.insert(3), LeaveReason::Silent),
     ];
     for (fault, reason) in faults {
         let mut cluster = Cluster::of_three();

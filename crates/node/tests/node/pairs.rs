@@ -146,7 +146,10 @@ fn an_upgrade_of_a_pair_is_no_outage() {
 
 #[test]
 fn a_node_that_has_handed_quorum_over_waits_for_its_peer_even_without_its_directory() {
-    for (pair, is_wiped) in rules().into_iter().flat_map(|it| [(it, false), (it, true)]) {
+    for (pair, is_wiped) in rules()
+        .into_iter()
+        .flat_map(|rule| [(rule, false), (rule, true)])
+    {
         let mut cluster = Cluster::of(1..=2, pair);
         cluster.stop(1);
         cluster.disks.retain(|id, _| *id != 1 || !is_wiped);
@@ -164,7 +167,7 @@ fn a_node_that_has_handed_quorum_over_waits_for_its_peer_even_without_its_direct
 fn a_pair_that_shuts_down_at_once_comes_up_again() {
     for (pair, gap) in rules()
         .into_iter()
-        .flat_map(|it| [0, 1, 3, 9].map(|gap| (it, gap)))
+        .flat_map(|rule| [0, 1, 3, 9].map(|gap| (rule, gap)))
     {
         let mut cluster = Cluster::of(1..=2, pair);
         cluster.input(1, Input::Shutdown).unwrap();

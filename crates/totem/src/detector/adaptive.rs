@@ -37,7 +37,7 @@ impl Peers {
             for (&node, candidate) in self
                 .candidates
                 .iter_mut()
-                .filter(|(_, it)| it.since.is_some())
+                .filter(|(_, candidate)| candidate.since.is_some())
             {
                 let was_excluded = candidate.is_excluded;
                 candidate.is_excluded = candidate.is_overdue || losers.contains(&node);
@@ -68,7 +68,9 @@ impl Peers {
         let before = core::mem::replace(&mut self.stage, Stage::Gather);
         if before != Stage::Gather {
             (self.gather_began, self.token_due) = (view.now, view.token_due.unwrap_or(view.now));
-            self.candidates.values_mut().for_each(|it| it.since = None);
+            self.candidates
+                .values_mut()
+                .for_each(|candidate| candidate.since = None);
             // Only the first member notices that the token is lost, and its JOIN reaches the others
             // a little before their own timeouts.
             let is_token_lost = view.now + view.deadlines().token_timeout() / 2 >= self.token_due;
@@ -200,7 +202,7 @@ impl Rules for Peers {
                 self.next_pings = None;
                 self.candidates
                     .values_mut()
-                    .for_each(|it| it.suspicion = None);
+                    .for_each(|candidate| candidate.suspicion = None);
             }
             // The operator may have fixed whatever kept a node out.
             Observation::Nodelist => view
@@ -239,7 +241,7 @@ impl Rules for Peers {
         let agrees = |node| {
             self.candidates
                 .get(&node)
-                .is_some_and(|it| hearing::agrees(self, view, it))
+                .is_some_and(|candidate| hearing::agrees(self, view, candidate))
         };
         // A commit token must not be sent along a path that is known to be broken.
         view.lists.candidates().all(|node| {

@@ -230,7 +230,7 @@ impl Peers {
         let quiet = self
             .candidates
             .iter()
-            .filter(|(node, it)| it.since.is_some() && is_quiet(**node, *it));
+            .filter(|(node, candidate)| candidate.since.is_some() && is_quiet(**node, *candidate));
         quiet.map(|(node, _)| *node).collect()
     }
 }

@@ -125,7 +125,7 @@ impl Engine {
         let mut services = alloc::vec![CMAP, CPG, QUORUM];
         let needs_no_majority = quorum
             .as_ref()
-            .is_some_and(|it| !it.exclusivity().is_plain());
+            .is_some_and(|options| !options.exclusivity().is_plain());
         if let Some(options) = quorum {
             let (service, notices) = Votequorum::new(me, &options).map_err(ConfigError::Quorum)?;
             outputs.extend(

@@ -55,7 +55,7 @@ impl Engine {
         let needs_no_majority = config
             .quorum
             .as_ref()
-            .is_some_and(|it| !it.exclusivity().is_plain());
+            .is_some_and(|options| !options.exclusivity().is_plain());
         // This also advertises the detection mode again if the new timers have changed it.
         self.set_need(Cause::Quorum, needs_no_majority);
         self.unannounced = Some(config);

@@ -487,7 +487,7 @@ impl Context {
             members: &self.installed.members,
             installed_seq: self.installed.ring_id.seq,
             lists: &self.lists,
-            last_visit: self.evidence.visits.map(|it| it.accepted),
+            last_visit: self.evidence.visits.map(|visits| visits.accepted),
             token_due: self.timers.at(Timer::TokenLoss),
             timing: &self.timing,
             modes: &self.detector.modes,

@@ -129,7 +129,7 @@ impl Recovery {
             // The representative offers the sender lease if it knows of no corosync member. Any
             // member that disagrees removes the offer from the token.
             let are_ours = members.len() > 1
-                && members.all(|it| !cx.detector.modes.advertised.is_corosync(*it));
+                && members.all(|node| !cx.detector.modes.advertised.is_corosync(*node));
             let lease = (are_ours && cx.timing.has_sender_lease).then_some(SenderLease {
                 serial: cx.origin().0,
                 holder: NodeId(0),
@@ -143,7 +143,7 @@ impl Recovery {
     /// complete.
     pub(super) fn on_token(&mut self, cx: &mut Context, mut token: Token) -> Option<Phase> {
         let aru_before = self.circulation.accept(cx, &token, &self.window)?;
-        if let Some(previous) = cx.evidence.visits.and_then(|it| it.previous) {
+        if let Some(previous) = cx.evidence.visits.and_then(|visits| visits.previous) {
             self.quickest = self.quickest.min(cx.now.since(previous));
         }
         // The token passes all members before any of them installs the ring. So the sender lease

@@ -59,7 +59,7 @@ impl Context {
         let is_missed = join
             .observations
             .as_ref()
-            .is_some_and(|it| it.unheard.contains(&self.me));
+            .is_some_and(|observations| observations.unheard.contains(&self.me));
         if is_missed && self.deadlines().is_large() && self.timers.is_set(Timer::Join) {
             self.send_current_join(Target::Node(join.system_from));
         }

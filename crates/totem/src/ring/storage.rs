@@ -20,11 +20,11 @@ impl Context {
     /// Returns true if this node may take part in a ring with the sequence number `seq` now. Starts
     /// another write if the stored range is running out.
     pub(super) fn preallocate(&mut self, seq: u64) -> bool {
-        let Some(it) = &mut self.preallocation else {
+        let Some(preallocation) = &mut self.preallocation else {
             return true;
         };
-        let is_stored = seq <= it.stored();
-        if let Some(next) = it.want(seq, self.now) {
+        let is_stored = seq <= preallocation.stored();
+        if let Some(next) = preallocation.want(seq, self.now) {
             self.output(Output::Preallocate(next));
         }
         is_stored
@@ -34,8 +34,8 @@ impl Context {
     /// waiting for the disk. Otherwise the node is remembered until the write completes.
     pub(super) fn is_preallocated_for(&mut self, node: NodeId, seq: u64) -> bool {
         let is_stored = self.preallocate(seq.saturating_add(4));
-        if let Some(it) = self.preallocation.as_mut().filter(|_| !is_stored) {
-            it.waiting_node = Some(node);
+        if let Some(preallocation) = self.preallocation.as_mut().filter(|_| !is_stored) {
+            preallocation.waiting_node = Some(node);
         }
         is_stored
     }
@@ -55,6 +55,6 @@ impl Context {
     /// node then falls silent, so that the others go on without it.
     pub(super) fn is_disk_stuck(&self, limit: Duration) -> bool {
         let preallocation = self.preallocation.as_ref();
-        preallocation.is_some_and(|it| it.is_stuck(self.now, limit))
+        preallocation.is_some_and(|preallocation| preallocation.is_stuck(self.now, limit))
     }
 }

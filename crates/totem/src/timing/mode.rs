@@ -206,16 +206,18 @@ impl AdvertisedModes {
                 .filter_map(|node| Some((*node, *self.0.get(node)?)))
         };
         let mut ours = all()
-            .filter(|(_, it)| *it != AdvertisedMode::COROSYNC)
+            .filter(|(_, advertised)| *advertised != AdvertisedMode::COROSYNC)
             .peekable();
         // If all ringwright nodes are configured as fast, that overrides even a corosync member.
-        let all_insist = ours.peek().is_some() && ours.all(|(_, it)| it.is_forced_fast);
+        let all_insist =
+            ours.peek().is_some() && ours.all(|(_, advertised)| advertised.is_forced_fast);
         let first = |counts: &dyn Fn(AdvertisedMode) -> bool| {
-            let counted = all().filter(|(_, it)| counts(*it));
-            let causes = counted.filter_map(|(node, it)| Some((it.cause?, node)));
+            let counted = all().filter(|(_, advertised)| counts(*advertised));
+            let causes = counted.filter_map(|(node, advertised)| Some((advertised.cause?, node)));
             causes.min()
         };
-        if let Some((cause, node)) = first(&|it| !it.is_forced_fast && !all_insist) {
+        if let Some((cause, node)) = first(&|advertised| !advertised.is_forced_fast && !all_insist)
+        {
             return Mode::Patient(node, cause);
         }
         first(&|_| true).map_or(Mode::Fast, |(cause, node)| Mode::FastDespite(node, cause))

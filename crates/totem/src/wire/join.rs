@@ -114,12 +114,13 @@ impl Join {
             .count(self.failed_list.len())
             .u64(self.ring_seq);
         w.nodes(&self.proc_list).nodes(&self.failed_list);
-        if let Some(it) = &self.observations {
+        if let Some(observations) = &self.observations {
             w.bytes(OBSERVATIONS)
-                .u8(it.has_majority.into())
-                .u8(it.was_away.into())
-                .u16(it.broken_paths);
-            w.count(it.unheard.len()).nodes(&it.unheard);
+                .u8(observations.has_majority.into())
+                .u8(observations.was_away.into())
+                .u16(observations.broken_paths);
+            w.count(observations.unheard.len())
+                .nodes(&observations.unheard);
         }
         w.finish()
     }

@@ -80,9 +80,11 @@ pub(super) fn options(written: &str) -> Options {
         let switch = || value.parse::<u8>().unwrap();
         match key {
             "nodes" => {
-                let listed = (1..).zip(value.split(' ')).filter(|(_, it)| *it != "-");
+                let listed = (1..)
+                    .zip(value.split(' '))
+                    .filter(|(_, votes)| *votes != "-");
                 options.nodes = listed
-                    .map(|(id, it)| (n(id), it.parse().unwrap()))
+                    .map(|(id, votes)| (n(id), votes.parse().unwrap()))
                     .collect();
             }
             "expected_votes" => options.expected_votes = number(),

@@ -31,7 +31,7 @@ struct Replay {
 impl Replay {
     fn step(&mut self, step: &str) {
         let (verb, rest) = step.split_once(' ').expect("a verb and more");
-        let numbers = || rest.split(' ').map(|it| it.parse::<u32>().unwrap());
+        let numbers = || rest.split(' ').map(|number| number.parse::<u32>().unwrap());
         let nodes = || numbers().map(n).collect();
         let file = || Options {
             two_node_semantics: self.semantics,
@@ -101,10 +101,10 @@ impl Replay {
     /// Returns the nodes' views as the table writes them.
     fn views(&self) -> String {
         let mut alike = BTreeMap::<_, Vec<_>>::new();
-        for (node, it) in self.cluster.views() {
-            let numbers = [it.expected, it.highest, it.total, it.quorum];
+        for (node, info) in self.cluster.views() {
+            let numbers = [info.expected, info.highest, info.total, info.quorum];
             let numbers = numbers.map(|number| number.to_string()).join(" ");
-            let view = format!("{numbers} {}{}", it.qdevice_votes, flags(it.flags));
+            let view = format!("{numbers} {}{}", info.qdevice_votes, flags(info.flags));
             alike.entry(view).or_default().push(node.0.to_string());
         }
         let lines = alike.iter();

@@ -87,7 +87,7 @@ mod tests {
         let [mut first, mut second] = [1, 2].map(|seed| Slots::new(Some(&old), &[seed; 32]));
         let arrives = |from: &mut Slots, to: &mut Slots| {
             let mut datagram = alloc::vec::Vec::new();
-            from.encrypt(&mut datagram, |it| it.extend([1; 40]));
+            from.encrypt(&mut datagram, |packet| packet.extend([1; 40]));
             to.open(&mut datagram).is_some()
         };
         first.prepare(Some(&new));

@@ -56,7 +56,7 @@ impl Knet {
                     .config
                     .identity
                     .as_ref()
-                    .is_some_and(|it| it.cluster.is_none())
+                    .is_some_and(|identity| identity.cluster.is_none())
                 && u32::from(sender_identity.to) == self.config.me.0
                 && self.hosts[index].link_to(pong.link, from).is_some()
             {

@@ -43,7 +43,7 @@ impl Knet {
                 self.probe_if_due(now, index, place);
             }
         }
-        if self.timer_summaries().any(|it| it.is_failing) {
+        if self.timer_summaries().any(|summary| summary.is_failing) {
             self.replace_silent_relays(now);
         }
         self.advertise_routes(now);
@@ -80,7 +80,7 @@ impl Knet {
     }
 
     fn next_deadline(&mut self, now: Instant) -> Instant {
-        let links = self.timer_summaries().map(|it| it.due).min();
+        let links = self.timer_summaries().map(|summary| summary.due).min();
         let routes = (self.hosts.len() > 1 && self.config.relays).then(|| self.routes_deadline());
         let joining = self.joining.and_then(|joining| joining.deadline(now));
         let next = [links, routes, joining].into_iter().flatten();

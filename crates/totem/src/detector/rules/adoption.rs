@@ -28,8 +28,8 @@ pub(in crate::detector) fn on_answer(peers: &mut Peers, view: &View<'_>, join: &
     // That doesn't hold in a large ring, whose own traffic delays all members so much that they
     // count as paused.
     let sender = peers.candidate(join.system_from).proposal.as_ref();
-    let is_witness =
-        is_from_member && sender.is_some_and(|it| !it.rank.was_away || view.deadlines().is_large());
+    let is_witness = is_from_member
+        && sender.is_some_and(|sender| !sender.rank.was_away || view.deadlines().is_large());
     let is_recent = |at| view.now < at + wait;
     // A node from outside the ring can't make this node suspect a member.
     for &node in join.failed_list.iter().filter(|node| {

@@ -17,18 +17,28 @@ use crate::{Instant, NodeId};
 /// Returns the candidates that answer this node, but have to be excluded because the path between
 /// them and a better candidate is broken.
 pub(in crate::detector) fn losers(peers: &Peers, view: &View<'_>) -> Vec<NodeId> {
-    let is_live = |it: &Candidate| it.since.is_some() && it.answered.is_some() && !it.is_overdue;
-    let live = peers.candidates.values().filter(|it| is_live(it));
-    let mut proposals: Vec<_> = live.filter_map(|it| it.proposal.as_ref()).collect();
+    let is_live = |candidate: &Candidate| {
+        candidate.since.is_some() && candidate.answered.is_some() && !candidate.is_overdue
+    };
+    let live = peers
+        .candidates
+        .values()
+        .filter(|candidate| is_live(candidate));
+    let mut proposals: Vec<_> = live
+        .filter_map(|candidate| candidate.proposal.as_ref())
+        .collect();
     // Usually only dead nodes are unheard.
-    let mut unheard = proposals.iter().flat_map(|it| it.unheard.keys());
+    let mut unheard = proposals
+        .iter()
+        .flat_map(|proposal| proposal.unheard.keys());
     if !unheard.any(|node| *node == view.me || peers.candidates.get(node).is_some_and(is_live)) {
         return Vec::new();
     }
     let answer = view.deadlines().answer_timeout();
     // Old JOINs are sorted last. The last JOIN of a node that has died since would still claim that
     // all its paths work.
-    proposals.sort_unstable_by_key(|it| (view.now >= it.received + answer, it.rank));
+    proposals
+        .sort_unstable_by_key(|proposal| (view.now >= proposal.received + answer, proposal.rank));
     let timeout = path_timeout(view);
     // A node that the last ring was formed without gets no grace period.
     let grace = |node| timeout * u32::from(!peers.was_excluded(node));

@@ -26,7 +26,7 @@ pub(in crate::detector) fn observations(peers: &Peers, view: &View<'_>) -> Obser
     let unheard = peers.quiet_for(view.now, wait, |node, candidate| {
         unheard_since(peers, view, node, candidate)
     });
-    let unanswered = peers.quiet_for(view.now, wait, |_, it| it.unanswered_since());
+    let unanswered = peers.quiet_for(view.now, wait, |_, candidate| candidate.unanswered_since());
     Observations {
         has_majority: view.has_majority() && !peers.is_in_minority,
         was_away: outage_end(peers, view)
@@ -44,8 +44,11 @@ fn unheard_since(
     node: NodeId,
     candidate: &Candidate,
 ) -> Option<Instant> {
-    let last_join = candidate.proposal.as_ref().map(|it| it.received);
-    let last_frame = peers.all.get(&node).and_then(|it| it.last_heard);
+    let last_join = candidate
+        .proposal
+        .as_ref()
+        .map(|proposal| proposal.received);
+    let last_frame = peers.all.get(&node).and_then(|peer| peer.last_heard);
     if candidate.is_rejected {
         Some(Instant::ZERO)
     } else if last_join >= candidate.since {
@@ -98,8 +101,9 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     let is_late = peers.stage == Stage::Gather && now > peers.gather_began + wait / 2;
     // If the first JOIN of this gather phase comes late, the outage was probably this node's own.
     // The other nodes then get their time anew.
-    let is_heard =
-        |it: &Candidate| it.proposal.as_ref().map(|it| it.received) >= Some(peers.gather_began);
+    let is_heard = |candidate: &Candidate| {
+        candidate.proposal.as_ref().map(|join| join.received) >= Some(peers.gather_began)
+    };
     let was_unplugged =
         peers.stage == Stage::Gather && peers.reconnected >= Some(peers.gather_began);
     if (is_late || was_unplugged) && !peers.candidates.values().any(is_heard) {
@@ -116,7 +120,9 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &View<'_>, join: &Jo
     });
     // A node may not know that it was away, and corosync doesn't say so. A late first JOIN shows
     // it.
-    said.was_away |= before.as_ref().map_or(is_late, |it| it.rank.was_away);
+    said.was_away |= before
+        .as_ref()
+        .map_or(is_late, |before| before.rank.was_away);
     let since = |node: &NodeId| match &before {
         Some(before) => before.unheard.get(node).copied().unwrap_or(now),
         // A node that has gathered alone only misses JOINs because this ring has sent none so far.
@@ -153,26 +159,28 @@ pub(in crate::detector) fn nodes_siding_with_better_rank(
     let proposals = peers
         .candidates
         .values()
-        .filter_map(|it| it.proposal.as_ref());
-    let excluding =
-        proposals.filter(|it| it.received >= peers.gather_began && it.lists.is_failed(view.me));
+        .filter_map(|candidate| candidate.proposal.as_ref());
+    let excluding = proposals.filter(|proposal| {
+        proposal.received >= peers.gather_began && proposal.lists.is_failed(view.me)
+    });
     let own = rank(view, view.me, &observations(peers, view));
-    let best = excluding.clone().map(|it| it.rank).min();
+    let best = excluding.clone().map(|proposal| proposal.rank).min();
     // A node that has declared itself failed is rightly excluded by all.
     let Some(best) = best.filter(|best| *best < own && !view.lists.is_failed(view.me)) else {
         return Vec::new();
     };
     excluding
-        .filter(|it| it.lists.is_candidate(best.node))
-        .map(|it| it.rank.node)
+        .filter(|proposal| proposal.lists.is_candidate(best.node))
+        .map(|proposal| proposal.rank.node)
         .collect()
 }
 
 /// Returns true if a candidate's last JOIN is an answer in this gather phase, and has this node's
 /// own lists.
 pub(in crate::detector) fn agrees(peers: &Peers, view: &View<'_>, candidate: &Candidate) -> bool {
-    let is_same =
-        |it: &Proposal| candidate.answered == Some(it.received) && it.lists == *view.lists;
+    let is_same = |proposal: &Proposal| {
+        candidate.answered == Some(proposal.received) && proposal.lists == *view.lists
+    };
     peers.has_answered(candidate)
         && candidate.suspicion.is_none()
         && candidate.proposal.as_ref().is_some_and(is_same)
@@ -188,9 +196,9 @@ pub(in crate::detector) fn misses_predecessor(
     let proposal = peers
         .candidates
         .get(&node)
-        .and_then(|it| it.proposal.as_ref());
+        .and_then(|candidate| candidate.proposal.as_ref());
     proposal
-        .filter(|it| !it.unheard.is_empty())
+        .filter(|proposal| !proposal.unheard.is_empty())
         .is_some_and(|proposal| {
             let before = view
                 .lists
@@ -199,6 +207,6 @@ pub(in crate::detector) fn misses_predecessor(
                 .last();
             before
                 .or_else(|| view.lists.candidates().last())
-                .is_some_and(|it| proposal.unheard.contains_key(&it))
+                .is_some_and(|predecessor| proposal.unheard.contains_key(&predecessor))
         })
 }

@@ -29,8 +29,8 @@ pub(in crate::detector) fn is_isolated(peers: &Peers, view: &View<'_>) -> bool {
 /// Returns true if a node has answered in this gather phase, or its host has reported that its
 /// process is gone. Either shows that the path to the node works.
 fn is_reached(peers: &Peers, node: NodeId) -> bool {
-    peers.candidates.get(&node).is_some_and(|it| {
-        peers.has_answered(it) || matches!(it.suspicion, Some((Sign::Refusal, _)))
+    peers.candidates.get(&node).is_some_and(|candidate| {
+        peers.has_answered(candidate) || matches!(candidate.suspicion, Some((Sign::Refusal, _)))
     })
 }
 

@@ -265,7 +265,10 @@ fn unreachable(peers: &Peers, view: &View<'_>, until: Instant) -> Vec<NodeId> {
             .is_some_and(|since| {
                 // While the node itself is heard, only the path towards its host has a problem,
                 // which may be a queue.
-                let was_deaf = peers.all.get(node).is_some_and(|it| until < it.deaf_until);
+                let was_deaf = peers
+                    .all
+                    .get(node)
+                    .is_some_and(|peer| until < peer.deaf_until);
                 let may_be_queue = is_heard(host, view, until) && !was_deaf;
                 let factor = if may_be_queue { QUEUE_FACTOR } else { 1 };
                 until >= since + (least * factor).max(ping_timeout(peers, view, **node))

@@ -37,8 +37,8 @@ pub(in crate::detector) fn on_install(peers: &mut Peers, view: &mut View<'_>) {
         let proposal = peers
             .candidates
             .get(&node)
-            .and_then(|it| it.proposal.as_ref());
-        let is_alive = proposal.is_some_and(|it| now < it.received + answer * 2);
+            .and_then(|candidate| candidate.proposal.as_ref());
+        let is_alive = proposal.is_some_and(|proposal| now < proposal.received + answer * 2);
         let peer = peers.peer(node);
         // Failures from long ago are mostly forgiven.
         if now > peer.quarantined_until + full_timeout * 3 {

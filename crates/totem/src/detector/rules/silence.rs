@@ -69,7 +69,10 @@ impl Limits {
             .configured
             .suspect_timeout()
             .map(|wait| deadlines.suspect_timeout(wait));
-        let has_answers = peers.candidates.values().any(|it| peers.has_answered(it));
+        let has_answers = peers
+            .candidates
+            .values()
+            .any(|candidate| peers.has_answered(candidate));
         let is_connected =
             has_answers || peers.monitored.values().any(|host| host.answered.is_some());
         // If a node is connected but misses most members, the fault is more likely its own (Dadgar,

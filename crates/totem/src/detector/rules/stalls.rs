@@ -58,7 +58,9 @@ pub(in crate::detector) fn on_join(peers: &mut Peers, view: &mut View<'_>, join:
     let is_stall = join
         .observations
         .as_ref()
-        .map_or(join.proc_list.len() > 1, |it| it.has_majority);
+        .map_or(join.proc_list.len() > 1, |observations| {
+            observations.has_majority
+        });
     let stall = |since: &mut Option<Instant>, longest| {
         let silence = now.since(since.take()?);
         (is_stall && silence <= longest).then_some(silence)

@@ -104,9 +104,9 @@ fn urgent_messages_keep_their_order_and_overtake_nothing_begun_or_sealed() {
         let mut reassembly = Reassembly::default();
         let whole = sent
             .iter()
-            .flat_map(|it| reassembly.push(NodeId(1), it).unwrap());
+            .flat_map(|packet| reassembly.push(NodeId(1), packet).unwrap());
         assert_eq!(
-            whole.map(|it| it[0]).collect::<Vec<_>>(),
+            whole.map(|message| message[0]).collect::<Vec<_>>(),
             [1, 2, 3, 4, 5, 6]
         );
     }
@@ -126,7 +126,10 @@ fn an_urgent_message_follows_what_is_left_of_a_synchronisation() {
         let packet = next_packet(&mut normal).unwrap();
         let whole = Reassembly::default().push(NodeId(1), &packet).unwrap();
         assert_eq!(
-            whole.into_iter().map(|it| it[0]).collect::<Vec<_>>(),
+            whole
+                .into_iter()
+                .map(|message| message[0])
+                .collect::<Vec<_>>(),
             expected
         );
     }

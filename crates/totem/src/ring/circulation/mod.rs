@@ -303,7 +303,9 @@ impl Circulation {
         }
         // Once all members have a message, no member keeps it. A request for it would stay in the
         // token for ever.
-        token.rtr.retain(|it| Seq(it.seq).follows(window.freed()));
+        token
+            .rtr
+            .retain(|request| Seq(request.seq).follows(window.freed()));
         sort_requests(token, window);
         let has_overflowed = self.flow.shows_overflow(&cx.timing, token);
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
@@ -615,7 +617,7 @@ fn sort_requests(token: &mut Token, window: &Window) {
     if token.sender_lease.is_some() {
         token
             .rtr
-            .sort_by_key(|it| Seq(it.seq).ahead_of(window.freed()));
+            .sort_by_key(|request| Seq(request.seq).ahead_of(window.freed()));
         token.rtr.truncate(RTR_MAX);
     }
 }
