@@ -106,7 +106,6 @@ const DEFAULT_JOBS: usize = 4;
 pub(crate) struct PlanInput<'a> {
     /// The configuration and the status of all nodes.
     pub(crate) shared: &'a SharedState,
-    /// True if the members have quorum.
     pub(crate) quorate: bool,
     /// The member that tools show as the designated controller.
     pub(crate) dc: NodeId,

@@ -26,7 +26,6 @@ const MTU: u16 = 1280;
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Config {
-    /// This node's id.
     pub(crate) me: u32,
     /// The id and the address of each node.
     pub(crate) peers: Vec<(u32, SocketAddr)>,

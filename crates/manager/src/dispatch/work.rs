@@ -343,7 +343,6 @@ impl Manager {
         self.wait_handler().unblock(blockers);
     }
 
-    /// Handles an executor's answer.
     fn on_done(&mut self, attempt: AttemptId, outcome: Outcome) {
         // Expire leases first. A resource that is then found stopped has lost its lease, and hasn't
         // failed.

@@ -98,7 +98,6 @@ pub(super) struct ActiveFencing {
     reported_off: Vec<String>,
     /// The requests to the devices, and how far they have got.
     sequence: FenceSequence,
-    /// What the fencing is waiting for.
     state: FenceState,
 }
 
@@ -119,7 +118,6 @@ enum FenceState {
     Resetting(PendingReset),
     /// The fencing has ended.
     Over {
-        /// Whether the target was fenced.
         result: Result<(), NotFenced>,
         /// True if the result was sent to the current membership.
         reported: bool,

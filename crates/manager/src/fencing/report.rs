@@ -25,7 +25,6 @@ pub(crate) struct FenceReport {
     pub(crate) target: NodeId,
     /// The sender's id for the fencing.
     pub(crate) attempt: u64,
-    /// Whether the target was fenced.
     pub(crate) result: Result<(), NotFenced>,
 }
 

@@ -77,7 +77,6 @@ pub(super) struct FenceSequence {
     extra_delay: Duration,
     /// The levels to try, in order.
     levels: FenceLevels,
-    /// The index of the current level.
     level: usize,
     /// The index of the current device within its level.
     device: usize,
@@ -383,7 +382,6 @@ impl FenceSequence {
         self.unrestored.as_deref()
     }
 
-    /// The last failure.
     pub(super) fn failure(&self) -> Option<&str> {
         self.failure.as_deref()
     }

@@ -277,11 +277,9 @@ pub(crate) struct WatchdogHandler<'a> {
     pub(crate) lease_acks: &'a LeaseAcks,
     /// How long corosync takes to declare a node lost.
     pub(crate) corosync_detection_time: Duration,
-    /// True if this node is leaving.
     pub(crate) is_leaving: bool,
     /// This node's status, which carries its announced reset delay.
     pub(crate) own: &'a mut NodeStatus,
-    /// This node's watchdog.
     pub(crate) watchdog: &'a mut Watchdog,
     /// The output queues, which take the announcement and the lease.
     pub(crate) out: &'a mut Effects,

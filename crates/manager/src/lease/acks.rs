@@ -30,7 +30,6 @@ const MAGIC: u32 = u32::from_be_bytes(*b"rwv1");
 pub(crate) struct Datagram {
     /// True for an acknowledgement, false for a request.
     is_answer: bool,
-    /// The sender of the datagram.
     from: NodeId,
     /// The ring that the holder had installed when it sent the request.
     ring: RingId,
@@ -83,7 +82,6 @@ pub fn datagram_name(bytes: &[u8]) -> Option<&'static str> {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct Request {
-    /// The request's serial number.
     number: u32,
     /// When the request was sent. This becomes the time of the evidence.
     sent_at: Instant,

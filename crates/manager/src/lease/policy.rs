@@ -235,7 +235,6 @@ pub(crate) struct LeasePolicyHandler<'a> {
     /// This node's leases. The handler only changes the time at which the leases of an earlier
     /// process end.
     pub(crate) leases: &'a mut Leases,
-    /// This node's lease policy.
     pub(crate) lease_policy: &'a mut OwnLeasePolicy,
     /// The output queues, which take the announcements.
     pub(crate) out: &'a mut Effects,

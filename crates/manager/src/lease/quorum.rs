@@ -43,7 +43,6 @@ pub(crate) enum Protection {
 pub(crate) struct LeaseQuorum {
     /// What the quorum options guarantee.
     options: Exclusivity,
-    /// The members of the installed ring.
     members: Vec<NodeId>,
     /// What makes the installed ring exclusive if it is quorate.
     basis: Option<Basis>,
@@ -68,7 +67,6 @@ impl LeaseQuorum {
         }
     }
 
-    /// Applies reloaded quorum options.
     pub(crate) fn reconfigure(&mut self, mut options: Exclusivity) {
         // corosync-qdevice keeps the timeout that it has read at its start.
         if let (Some(new), Some(old)) = (&mut options.device, self.options.device) {
@@ -80,7 +78,6 @@ impl LeaseQuorum {
         self.options = options;
     }
 
-    /// Returns what the quorum options guarantee.
     pub(crate) fn options(&self) -> &Exclusivity {
         &self.options
     }

@@ -40,7 +40,6 @@ pub(super) struct Vote {
 }
 
 impl Vote {
-    /// Handles the installation of a ring.
     pub(super) fn on_ring(&mut self, now: Instant, have_members_changed: bool) {
         self.ring_since = now;
         self.polls.clear();

@@ -91,9 +91,7 @@ impl Job {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct OperationKey {
-    /// The id of the resource.
     resource: String,
-    /// The agent's action.
     operation: Operation,
     /// The interval in milliseconds; 0 if the operation doesn't recur.
     interval_ms: u32,
@@ -103,7 +101,6 @@ struct OperationKey {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 struct RunningJob {
-    /// The job itself.
     job: Job,
     /// When the job was passed to the executor.
     since: Instant,
@@ -145,7 +142,6 @@ struct MonitorResult {
 pub(crate) struct EndedJob {
     /// The id of the request to the executor.
     pub(crate) attempt: AttemptId,
-    /// The job that has ended.
     pub(crate) job: Job,
     /// The executor's answer.
     pub(crate) outcome: Outcome,
@@ -182,7 +178,6 @@ pub(crate) struct JobQueue {
     due: VecDeque<Job>,
     /// The jobs that the executor is working on.
     running: BTreeMap<AttemptId, RunningJob>,
-    /// The recurring operations.
     recurring: BTreeMap<OperationKey, RecurringOp>,
     /// The last job that was queued for each resource. Unplanned stops and starts take their agent
     /// and parameters from it.
@@ -200,7 +195,6 @@ pub(crate) struct JobQueue {
 /// A request to the executor.
 #[derive(Debug)]
 pub(crate) enum ExecutorRequest {
-    /// Run this action.
     Act(Action),
     /// Abandon the running action with this id.
     Cancel(AttemptId),
@@ -426,7 +420,6 @@ impl JobQueue {
         begun
     }
 
-    /// Starts repetitions that are due.
     fn start_due_repetitions(&mut self, now: Instant, begun: &mut Vec<ExecutorRequest>) {
         for watch in self.recurring.values_mut().filter(|watch| watch.due <= now) {
             // The operation isn't due again until this repetition has ended.

@@ -34,7 +34,6 @@ pub(crate) struct FailureStreaks(BTreeMap<String, FailureStreak>);
 struct FailureStreak {
     /// The number of consecutive failures.
     count: u32,
-    /// When the last failure happened.
     last: Instant,
 }
 

@@ -40,7 +40,6 @@ struct RetryState {
     late_starts: u32,
     /// When the last late start ended.
     last_late_start: Option<Instant>,
-    /// Consecutive failures.
     failures: u32,
     /// When the failures may be cleared, if the resource still runs nowhere.
     clear_at: Option<Instant>,

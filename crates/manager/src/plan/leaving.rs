@@ -29,7 +29,6 @@ const HANDOVER_WAIT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Leaving {
-    /// When the departure began.
     since: Instant,
     /// The resources that this node held when the departure began.
     held: Vec<String>,
@@ -70,7 +69,6 @@ impl Leaving {
 pub(crate) struct Departure<'a> {
     /// This node, the time and the membership.
     pub(crate) cx: &'a Context,
-    /// The departure in progress, if any.
     pub(crate) leaving: Option<&'a Leaving>,
     /// The configuration, and whether the members know of the departure.
     pub(crate) shared: &'a SharedState,

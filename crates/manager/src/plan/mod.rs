@@ -189,7 +189,6 @@ enum Verdict {
 
 /// Translates the scheduler's steps into the manager's steps.
 struct Planner<'a> {
-    /// The input of the plan.
     situation: &'a PlanInput<'a>,
     /// The id of each node, by its name.
     names: BTreeMap<String, NodeId>,
@@ -204,7 +203,6 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
-    /// Translates one of the scheduler's steps.
     fn translate_step(&mut self, step: &placement::Step) -> Verdict {
         let node = step
             .node

@@ -21,7 +21,6 @@ const FORGET_AFTER_SECS: u64 = 3600;
 struct Fencing {
     /// When the node was fenced, in seconds since 1970.
     at: u64,
-    /// The name of the node.
     node: String,
     /// The id of the resource that could not be stopped.
     resource: String,

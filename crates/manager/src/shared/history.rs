@@ -60,7 +60,6 @@ pub struct Record {
 }
 
 impl Record {
-    /// Sets the outcome.
     pub(crate) fn set(&mut self, outcome: &Outcome) {
         self.status = outcome.execution.op_status();
         self.code = outcome.code.into();

@@ -12,7 +12,6 @@ use crate::resource::Agent;
 /// A completed action on a resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ActionResult {
-    /// The id of the resource.
     pub(crate) resource: String,
     /// The agent that ran the action.
     pub(crate) agent: Agent,

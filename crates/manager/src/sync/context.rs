@@ -19,7 +19,6 @@ use crate::{Instant, NodeId};
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Context {
-    /// This node's id.
     pub(crate) me: NodeId,
     /// The time of the input that is being handled.
     pub(crate) now: Instant,
@@ -39,7 +38,6 @@ pub(crate) struct Context {
 pub(crate) struct Clock {
     /// Seconds since 1970 at [`Instant::ZERO`].
     pub(crate) unix_at_zero: u64,
-    /// When this process started.
     pub(crate) started: Instant,
 }
 
@@ -47,7 +45,6 @@ pub(crate) struct Clock {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ListedNodes {
-    /// The name of each node.
     pub(crate) names: BTreeMap<NodeId, String>,
     /// The nodes' own addresses, each with its node's name.
     pub(crate) hosts: BTreeMap<IpAddr, String>,

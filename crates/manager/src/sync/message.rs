@@ -71,17 +71,14 @@ pub(crate) struct Hello {
     pub(crate) view: ViewId,
     /// The id of the cluster that the member's configuration belongs to.
     pub(crate) cluster_id: u64,
-    /// The term of the member's configuration.
     pub(crate) term: u64,
     /// The version of the member's configuration: `admin_epoch`, `epoch` and `num_updates`.
     pub(crate) version: [u64; 3],
     /// The sequence number of the last ring on which the member was quorate; 0 after a restart.
     pub(crate) last_quorate_ring: u64,
-    /// The digest of the member's configuration.
     pub(crate) config_digest: u64,
     /// Digest of the whole state. Members with the same digest don't need a snapshot.
     pub(crate) digest: u64,
-    /// True if the member is quorate.
     pub(crate) quorate: bool,
     /// True if resources may be held by nodes that the member's state doesn't know about: a node
     /// has joined the member's ring without joining the managers' group, or the member has been
@@ -89,11 +86,9 @@ pub(crate) struct Hello {
     pub(crate) may_miss_holders: bool,
     /// The member's clock, in seconds since 1970.
     pub(crate) now: u64,
-    /// The member's lease policy.
     pub(crate) lease: LeasePolicy,
     /// The shortest lease that an option may set for this member.
     pub(crate) lease_min: Duration,
-    /// The member's status.
     pub(crate) own: NodeStatus,
     /// The actions and fencings that the member is running, by attempt id.
     pub(crate) in_flight: BTreeMap<u64, InFlight>,
@@ -128,12 +123,10 @@ pub(crate) enum Message {
     Change {
         /// The id under which the sender's client waits for the answer.
         id: u64,
-        /// The change to apply.
         change: Change,
     },
     /// The sender has stored the configuration with this term and epoch on disk.
     Stored {
-        /// The term of the stored configuration.
         term: u64,
         /// Its `admin_epoch` and `epoch`.
         version: (u64, u64),
@@ -154,7 +147,6 @@ pub(crate) enum Message {
         target: NodeId,
         /// The reason, if the fencing failed.
         failure: Option<String>,
-        /// The sender's attempt id.
         attempt: u64,
         /// True if the fencing failed because no device can fence the node.
         no_device: bool,
@@ -259,7 +251,6 @@ impl PartialMessages {
 /// What a member tells a new membership about a node that isn't on its ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Absence {
-    /// The absent node.
     pub(crate) node: NodeId,
     /// The node has had no evidence from a token for this long.
     pub(crate) silent_for: Duration,

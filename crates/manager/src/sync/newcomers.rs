@@ -23,7 +23,6 @@ const DELAYS: u32 = 4;
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct Newcomers {
-    /// The nodes that are waited for.
     nodes: BTreeSet<NodeId>,
     /// When the wait ends; `None` if no node is waited for.
     until: Option<Instant>,

@@ -21,7 +21,6 @@ use crate::shared::change::{Change, ChangeError};
 pub(crate) struct PendingChange {
     /// The change, kept in case it has to be sent again.
     pub(crate) change: Change,
-    /// How far the change has got.
     pub(crate) progress: ChangeProgress,
 }
 

@@ -10,7 +10,6 @@ use crate::{Instant, NodeId, RingId};
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct RingState {
-    /// The id of the installed ring.
     pub(crate) id: RingId,
     /// When the ring was installed. While this node is alone, this is the time of the first ring on
     /// which it was alone.

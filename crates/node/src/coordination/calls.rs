@@ -18,7 +18,6 @@ pub(super) const TIMEOUT_MAX: Duration = Duration::from_hours(1 << 20);
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ForceCall {
-    /// The number of the call.
     pub(super) call: u64,
     /// When the call fails.
     pub(super) deadline: Duration,

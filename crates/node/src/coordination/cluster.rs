@@ -107,7 +107,6 @@ fn hang_deadline(now: Duration, timeout: Duration) -> Duration {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct ClusterProcess {
-    /// This node's id.
     me: u32,
     /// This process's candidacies, its lease, and the leases that it has granted.
     pub(super) member: Member,

@@ -34,7 +34,6 @@ pub(super) type Fences = VecMap<u64, Fence>;
 #[derive(Clone, Debug, Default, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Outbox {
-    /// The outputs for the caller.
     pub(super) outputs: VecDeque<Output>,
     /// The requests to the ring: one for each replica that is opened or closed.
     pub(super) ring: VecDeque<RingRequest>,
@@ -57,7 +56,6 @@ pub(super) struct ReplicaInstance {
     /// When `members` last changed.
     pub(super) members_since: Duration,
 
-    /// The calls that wait.
     pub(super) calls: Calls,
     /// The highest fencing token that has been written to this replica's log.
     fence_token: u64,
@@ -385,7 +383,6 @@ impl ReplicaInstance {
         });
     }
 
-    /// Returns the replica's next output.
     pub(super) fn poll_output(
         &mut self,
         now: Duration,

@@ -73,7 +73,6 @@ enum Leaving {
 #[derive(Clone, Debug, Hash)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Coordinator {
-    /// This node's id.
     me: u32,
     /// The replicas that run, the registry's included.
     replicas: VecMap<ReplicaId, ReplicaInstance>,

@@ -111,7 +111,6 @@ pub struct LinkTiming {
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// This node's id.
     pub(crate) me: NodeId,
     /// The ring's token timeout, from which the default ping timers follow.
     token: Duration,

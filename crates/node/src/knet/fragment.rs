@@ -30,7 +30,6 @@ const LEVELS_MAX: u32 = 4;
 /// offset.
 #[derive(Debug)]
 struct PartialMessage {
-    /// The message's sequence number.
     seq: u16,
     /// The value of [`Reassembly::begun`] until which the message should be kept. The message with
     /// the lowest value is evicted first.

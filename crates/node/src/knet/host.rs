@@ -47,7 +47,6 @@ pub(crate) enum Reach {
 /// Another node.
 #[derive(Debug)]
 pub(crate) struct PeerHost {
-    /// The node's id.
     pub(crate) id: NodeId,
     /// The links to the node, in ascending order of their numbers.
     pub(crate) links: Vec<Link>,
@@ -138,12 +137,10 @@ impl PeerHost {
             .collect()
     }
 
-    /// Returns true if a link works.
     pub(crate) fn is_direct(&self) -> bool {
         self.links.iter().any(|link| link.is_up)
     }
 
-    /// Returns how the node is reached.
     pub(crate) fn reach(&self) -> Reach {
         match self.relay_route {
             _ if self.is_direct() => Reach::Direct,

@@ -23,7 +23,6 @@ pub(crate) struct TimerSummary {
 /// All peers, in ascending order of their ids. Mutable access to a peer drops its cached summary.
 #[derive(Debug, Default)]
 pub(crate) struct PeerHosts {
-    /// The peers.
     all: Vec<PeerHost>,
     /// The peers' ids. They are stored separately so that a search touches little memory.
     ids: Vec<NodeId>,

@@ -18,7 +18,6 @@ pub struct Inbox {
     seen: Seen,
     /// The full 32-bit number of the last message. `seen` only knows the lower 16 bits.
     number: u32,
-    /// The partly received messages.
     reassembly: Reassembly,
 }
 

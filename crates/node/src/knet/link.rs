@@ -91,7 +91,6 @@ pub(crate) struct Link {
     pub(crate) address: SocketAddr,
     /// The link's priority in passive mode; the highest is used first.
     pub(crate) priority: u8,
-    /// The link's ping timers.
     pub(crate) timing: LinkTiming,
     /// The longer intervals of a large cluster; `None` in a small cluster.
     pub(crate) scaling: Option<IntervalScaling>,
@@ -101,7 +100,6 @@ pub(crate) struct Link {
     pongs: u32,
     /// When the very first ping was sent.
     first_ping: Option<Instant>,
-    /// When the last ping was sent.
     pinged: Option<Instant>,
     /// When the newest answered ping was sent.
     answered: Option<Instant>,

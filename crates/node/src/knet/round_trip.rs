@@ -11,7 +11,6 @@ pub(crate) struct RoundTrip {
     smoothed: Duration,
     /// The moving average of the samples' distance from `smoothed`.
     deviation: Duration,
-    /// The newest sample.
     last: Duration,
 }
 
@@ -31,7 +30,6 @@ impl RoundTrip {
         self.last = time;
     }
 
-    /// Returns the newest sample.
     pub(crate) fn last(&self) -> Duration {
         self.last
     }

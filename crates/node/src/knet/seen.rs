@@ -72,7 +72,6 @@ impl Seen {
         !self.delivered.has(seq)
     }
 
-    /// Marks a message as delivered.
     pub(crate) fn mark_delivered(&mut self, seq: u16) {
         self.delivered.set(seq);
     }

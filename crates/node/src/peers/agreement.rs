@@ -134,7 +134,6 @@ pub(crate) enum Effect {
     Reconfigure,
     /// News for the program.
     Event(Event),
-    /// Leave the ring.
     Leave,
 }
 

@@ -74,7 +74,6 @@ fn too_late() -> ocf::Outcome {
 /// A task that the program hasn't answered yet.
 #[derive(Debug)]
 struct RunningTask {
-    /// The task's id.
     id: TaskId,
     /// A start, a stop or a monitor.
     operation: Operation,
@@ -90,7 +89,6 @@ struct RunningTask {
 /// The state of one of the program's resources on this node.
 #[derive(Debug)]
 pub(super) struct LocalResource {
-    /// The program's declaration.
     declared: Resource,
     /// The end of the lease that the program was last given; `None` if the resource must not run.
     until: Option<Duration>,

@@ -32,7 +32,6 @@ const CHANGE: u64 = u64::MAX - 1;
 /// [`Event::Diagnostic`].
 #[derive(Debug)]
 pub struct Supervisor {
-    /// This node's id.
     me: NodeId,
     declaration: Declaration,
     /// The nodes' own addresses at this node's start, each with the node's name in the CIB.

@@ -116,7 +116,6 @@ impl LatencyEstimate {
 /// latency.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadlines<'a> {
-    /// The measured latency.
     latency: &'a LatencyEstimate,
     /// The time at which the estimators are read.
     now: Instant,

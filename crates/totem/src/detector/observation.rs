@@ -78,7 +78,6 @@ pub(crate) enum Verdict {
     WakeAt(Instant),
     /// Discard the datagrams that wait in the sockets.
     Drain,
-    /// Report an event.
     Report(Event),
 }
 
@@ -86,7 +85,6 @@ pub(crate) enum Verdict {
 pub(crate) struct View<'a> {
     /// The time of the observation.
     pub(crate) now: Instant,
-    /// This node.
     pub(crate) me: NodeId,
     /// The nodelist, ascending.
     pub(crate) nodes: &'a [NodeId],
@@ -109,7 +107,6 @@ pub(crate) struct View<'a> {
     pub(crate) queueing_max: Option<Duration>,
     /// The measured latency of the ring and of this process.
     pub(crate) latency: &'a mut LatencyEstimate,
-    /// The verdicts so far.
     pub(crate) verdicts: Vec<Verdict>,
 }
 

@@ -83,7 +83,6 @@ impl NodeEntry {
     reason = "`config_version` is corosync's name"
 )]
 pub struct Config {
-    /// This node's id.
     pub(super) me: NodeId,
     /// The nodelist, in order.
     nodes: Vec<NodeEntry>,

@@ -39,7 +39,6 @@ use queues::{Place, SendQueues};
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Engine {
-    /// This node's id.
     me: NodeId,
     /// The time of the input that is being handled.
     #[cfg_attr(feature = "snapshot", serde(skip))]
@@ -68,7 +67,6 @@ pub struct Engine {
     needs: BTreeSet<Cause>,
     /// The detection mode that this node has last advertised on this ring; `None` if it hasn't yet.
     announced: Option<AdvertisedMode>,
-    /// The process groups (cpg).
     groups: Groups,
     /// The process id and group of the local process whose messages overtake other queued messages.
     /// It is the resource manager.

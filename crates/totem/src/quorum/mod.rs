@@ -112,7 +112,6 @@ pub struct Votequorum {
     /// Known nodes that the last reload's nodelist lacks, and that haven't joined since. Their
     /// records stay, as in corosync.
     removed: BTreeSet<NodeId>,
-    /// This node's quorum device.
     device: Device,
     /// The current ring.
     ring: RingId,

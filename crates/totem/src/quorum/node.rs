@@ -43,7 +43,6 @@ pub enum NodeState {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Node {
-    /// Whether the node is a member.
     pub(super) state: NodeState,
     /// The node's own votes.
     pub(super) votes: u32,

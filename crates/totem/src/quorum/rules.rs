@@ -122,9 +122,7 @@ pub(super) struct OwnVotes {
 
 /// One evaluation of the options, at startup or at runtime.
 pub(super) struct Evaluation<'a> {
-    /// This node's id.
     pub(super) me: NodeId,
-    /// The options to evaluate.
     pub(super) options: &'a Options,
     /// The effective options, which the evaluation updates.
     pub(super) settings: &'a mut Settings,

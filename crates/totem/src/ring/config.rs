@@ -10,11 +10,9 @@ use crate::timing::Timing;
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct RingConfig {
-    /// This node's id.
     pub(super) me: NodeId,
     /// The whole nodelist.
     pub(super) nodes: Vec<NodeId>,
-    /// The timers and constants.
     pub(super) timing: Timing,
     /// True if ring sequence numbers are stored in the background before they are needed.
     pub(super) preallocates: bool,

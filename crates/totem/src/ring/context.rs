@@ -60,7 +60,6 @@ pub(super) struct Joins {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Context {
-    /// This node.
     pub(super) me: NodeId,
     /// The nodelist, ascending.
     pub(super) nodes: Vec<NodeId>,
@@ -90,7 +89,6 @@ pub(super) struct Context {
     pub(super) failed_to_receive: bool,
     /// The deadlines of all running timers.
     pub(super) timers: Timers,
-    /// The counters for monitoring.
     pub(super) stats: Stats,
     /// The outputs that the engine hasn't polled yet.
     #[cfg_attr(feature = "snapshot", serde(skip))]
@@ -246,7 +244,6 @@ impl Context {
         self.is_listed(node) || self.former.contains(&node)
     }
 
-    /// Applies a changed nodelist and timing.
     pub(super) fn reconfigure(&mut self, nodes: &[NodeId], timing: &Timing) {
         let before = core::mem::replace(&mut self.nodes, lists::ascending(nodes).into_owned());
         self.former.extend(before);
@@ -466,7 +463,6 @@ impl Context {
             .1
     }
 
-    /// Asks the detector a question.
     pub(super) fn ask<R>(
         &mut self,
         question: impl FnOnce(&mut dyn Rules, &mut View<'_>) -> R,

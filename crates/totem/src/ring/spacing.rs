@@ -65,7 +65,6 @@ impl Context {
         }
     }
 
-    /// Stops the repetition of JOINs.
     pub(super) fn stop_joining(&mut self) {
         self.timers.cancel(Timer::Join);
         self.timers.cancel(Timer::DelayedJoin);

@@ -16,7 +16,6 @@ pub(super) enum Timer {
     Hold,
     /// Announce this ring to other rings.
     Merge,
-    /// Repeat the JOIN.
     Join,
     /// A JOIN delayed by `send_join` is due.
     DelayedJoin,

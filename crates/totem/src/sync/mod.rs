@@ -61,7 +61,6 @@ enum Stage {
 pub struct Sync {
     /// Our services, ascending.
     local: Vec<u32>,
-    /// The progress of the present synchronisation.
     stage: Stage,
     /// The ring that is being synchronised.
     ring_id: RingId,

@@ -45,7 +45,6 @@ fn usable_route(relay: &PeerHost, node: NodeId) -> Option<Route> {
 }
 
 impl Knet {
-    /// Recomputes all relay routes.
     pub(super) fn reroute(&mut self, now: Instant) {
         self.reroute_hosts(now, 0..self.hosts.len());
     }

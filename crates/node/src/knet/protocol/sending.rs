@@ -92,7 +92,6 @@ impl Knet {
         }
     }
 
-    /// Assigns the next number.
     pub(super) fn assign_number(&mut self, now: Instant) {
         self.number = next(self.number);
         let seq = self.seq();

@@ -19,7 +19,6 @@ use crate::stack::manager::{self, Manager};
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(crate) struct ManagerState {
-    /// The manager's state machine.
     manager: Manager,
     /// The settings from the start, which a reload keeps.
     settings: manager::Settings,

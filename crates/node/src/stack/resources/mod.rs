@@ -40,12 +40,10 @@ impl ResourceManager for NoManager {}
 /// The points at which a node involves its resource manager.
 #[expect(unused_variables, reason = "the default methods do nothing")]
 pub(crate) trait ResourceManager: Sized {
-    /// Creates the manager.
     fn start(settings: manager::Settings, config: &Config, now: Instant) -> Self {
         unreachable!("this build has no settings for a manager")
     }
 
-    /// Passes an input to the manager.
     fn handle_input(&mut self, now: Instant, input: manager::Input) {}
 
     /// Stops all resources for good.
@@ -101,7 +99,6 @@ pub(crate) trait ResourceManager: Sized {
         false
     }
 
-    /// Returns the manager's next deadline.
     fn poll_timeout(&self) -> Option<Instant> {
         None
     }

@@ -117,7 +117,6 @@ pub(crate) struct Unfinished {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Groups {
-    /// This node's id.
     me: NodeId,
     /// All groups that have members.
     by_name: VecMap<GroupName, Group>,

@@ -26,24 +26,20 @@ pub enum Order {
 /// Running nodes in their partitions.
 #[derive(Clone, Debug)]
 pub struct QuorumCluster {
-    /// The quorum options of all nodes.
     options: Options,
     /// The order in which concurrent messages are delivered.
     order: Order,
     /// The virtual time.
     now: Instant,
-    /// The running nodes.
     hosts: BTreeMap<NodeId, QuorumNode>,
 }
 
 /// One running node of the replay.
 #[derive(Clone, Debug)]
 struct QuorumNode {
-    /// The node's votequorum service.
     service: Votequorum,
     /// The partition that the node is in; `None` while it boots in a ring of its own.
     partition: Option<u32>,
-    /// The node's current ring.
     ring: RingId,
     /// The device daemon, if running.
     daemon: Option<Daemon>,

@@ -21,7 +21,6 @@ const PACKET_SAFE: usize = 9000;
 struct Burst {
     /// The sequence number of the burst's last packet.
     last: Seq,
-    /// The size of the burst.
     bytes: usize,
     /// The number of token visits since the burst was sent.
     visits: u32,
