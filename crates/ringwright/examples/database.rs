@@ -71,7 +71,7 @@ impl Map {
         let values = self.0.begin_read()?.open_table(VALUES)?;
         let value = values.get(key.as_bytes())?;
         Ok(value
-            .map(|it| String::from_utf8_lossy(it.value()).into())
+            .map(|stored| String::from_utf8_lossy(stored.value()).into())
             .unwrap_or_default())
     }
 }
@@ -94,8 +94,8 @@ impl Storage for Map {
     type Checkpoint = View;
 
     fn apply(&mut self, index: u64, (key, value): Self::Command) -> io::Result<u64> {
-        let insert = |it: &WriteTransaction| {
-            Ok(it
+        let insert = |transaction: &WriteTransaction| {
+            Ok(transaction
                 .open_table(VALUES)?
                 .insert(key.as_bytes(), value.as_bytes())
                 .map(drop)?)
@@ -112,7 +112,7 @@ impl Storage for Map {
                 .begin_read()?
                 .open_table(APPLIED)?
                 .get(())?
-                .map_or(0, |it| it.value()))
+                .map_or(0, |stored| stored.value()))
         };
         index().map_err(io::Error::other)
     }

@@ -56,8 +56,10 @@ impl Address {
         let is_name = (1..=253).contains(&name.len())
             && name
                 .bytes()
-                .all(|it| it.is_ascii_alphanumeric() || b"-_.".contains(&it))
-            && !name.bytes().all(|it| it.is_ascii_digit() || it == b'.');
+                .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+            && !name
+                .bytes()
+                .all(|byte| byte.is_ascii_digit() || byte == b'.');
         match (fixed, port) {
             (Ok(mut fixed), _) if fixed.port() != 0 => {
                 fixed.set_ip(fixed.ip().to_canonical());
@@ -109,12 +111,13 @@ impl ParsedAddress {
     pub(crate) async fn resolve_own(&self) -> Vec<SocketAddr> {
         let is_local = |ip: IpAddr| {
             let any_port = SocketAddr::new(ip, 0).into();
-            host::simulated().is_some() || unbound(ip).is_ok_and(|it| it.bind(&any_port).is_ok())
+            host::simulated().is_some()
+                || unbound(ip).is_ok_and(|socket| socket.bind(&any_port).is_ok())
         };
         let mut found = self.resolve().await;
         if let Self::Named(..) = self {
-            found.retain(|it| it.ip() != DEBIAN_OWN_ADDRESS);
-            found.sort_by_key(|it| (!is_local(it.ip()), it.is_ipv6()));
+            found.retain(|address| address.ip() != DEBIAN_OWN_ADDRESS);
+            found.sort_by_key(|address| (!is_local(address.ip()), address.is_ipv6()));
         }
         found
     }
@@ -151,7 +154,12 @@ mod tests {
 
     #[test]
     fn addresses_are_read_in_all_usual_forms() {
-        let read = |text: &str| Address::from(text).of_peer(1).map(|it| it.to_string()).ok();
+        let read = |text: &str| {
+            Address::from(text)
+                .of_peer(1)
+                .map(|address| address.to_string())
+                .ok()
+        };
         for (text, place) in [
             ("App-0.app:7400", "app-0.app:7400"),
             ("app", "app:5405"),

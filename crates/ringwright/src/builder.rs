@@ -648,7 +648,7 @@ impl Settings {
             let place = address.of_peer(*id)?;
             if let Some((other, _)) = places
                 .iter()
-                .find(|(other, it)| *other == id || **it == place)
+                .find(|(other, known)| *other == id || **known == place)
             {
                 return Err(if other == id {
                     format!("node {id} is listed twice")
@@ -681,7 +681,7 @@ impl Settings {
     async fn listen_addresses(&self, own: &ParsedAddress) -> Result<Vec<SocketAddr>, BuildError> {
         if let Some(listen) = &self.listen {
             let place = listen.parse().map_err(BuildError::Invalid)?;
-            let found = Some(place.resolve().await).filter(|it| !it.is_empty());
+            let found = Some(place.resolve().await).filter(|addresses| !addresses.is_empty());
             return found.ok_or_else(|| {
                 BuildError::Invalid(format!(
                     "{place}, the address to listen on, doesn't resolve"

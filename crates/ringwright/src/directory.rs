@@ -78,7 +78,7 @@ impl Entry {
         let agreed = self
             .agreed
             .iter()
-            .filter(|it| self.given.as_ref() != Some(it));
+            .filter(|address| self.given.as_ref() != Some(address));
         self.given.iter().chain(agreed).cloned().collect()
     }
 
@@ -222,7 +222,10 @@ impl PeerDirectory {
             if entry.given != given {
                 (entry.given, entry.address, entry.stays_until) = (given, None, None);
             }
-            entry.second_address = peer.second_address.as_ref().and_then(|it| it.parse().ok());
+            entry.second_address = peer
+                .second_address
+                .as_ref()
+                .and_then(|text| text.parse().ok());
         }
         self.listed = Some(list.peers.keys().map(|id| id.0).collect());
         self.is_changed = true;
@@ -264,7 +267,7 @@ impl PeerDirectory {
         };
         let own = [(0, listen)]
             .into_iter()
-            .chain(self.second_address.map(|it| (1, it)));
+            .chain(self.second_address.map(|address| (1, address)));
         let knet =
             KnetTransport::new(links, own.collect()).expect("ids and their number are checked");
         knet.with_contacts(self.callers.clone())
@@ -314,7 +317,7 @@ impl PeerDirectory {
     /// Changes to the IP version of the node's own name. If the name still doesn't resolve, the
     /// peers' addresses decide.
     fn on_own_name_resolved(&mut self, found: &[SocketAddr]) {
-        let has_no_path = self.entries.values().all(|it| it.address.is_none());
+        let has_no_path = self.entries.values().all(|entry| entry.address.is_none());
         let of_peer = self.other_version.take().filter(|_| has_no_path);
         if self.own_name.is_some()
             && let Some(example) = found.first().copied().or(of_peer)
@@ -429,12 +432,12 @@ impl PeerDirectory {
             }
         }
         let count = self.entries.len();
-        self.entries.retain(|_, it| {
-            let is_wanted = self.listed.is_some() || !it.known_addresses().is_empty();
-            is_wanted || it.last_heard.elapsed() < UNLISTED_TIMEOUT
+        self.entries.retain(|_, entry| {
+            let is_wanted = self.listed.is_some() || !entry.known_addresses().is_empty();
+            is_wanted || entry.last_heard.elapsed() < UNLISTED_TIMEOUT
         });
         self.is_changed |= self.entries.len() < count;
-        let silent = self.entries.iter().filter(|(_, it)| it.may_move());
+        let silent = self.entries.iter().filter(|(_, entry)| entry.may_move());
         for id in silent.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.resolve(id);
         }
@@ -442,7 +445,10 @@ impl PeerDirectory {
 
     /// Starts to look for the nodes whose links have no address yet.
     pub(crate) fn resolve_unplaced(&mut self) {
-        let unplaced = self.entries.iter().filter(|(_, it)| it.address.is_none());
+        let unplaced = self
+            .entries
+            .iter()
+            .filter(|(_, entry)| entry.address.is_none());
         for id in unplaced.map(|(id, _)| *id).collect::<Vec<_>>() {
             self.resolve(id);
         }
@@ -450,7 +456,11 @@ impl PeerDirectory {
 
     /// Starts to resolve a node's names, unless that is already in progress.
     fn resolve(&mut self, id: u32) {
-        let Some(entry) = self.entries.get_mut(&id).filter(|it| !it.is_resolving) else {
+        let Some(entry) = self
+            .entries
+            .get_mut(&id)
+            .filter(|entry| !entry.is_resolving)
+        else {
             return;
         };
         entry.is_resolving = true;
@@ -472,7 +482,7 @@ impl PeerDirectory {
         };
         entry.is_resolving = false;
         let first = found.first().copied();
-        found.retain(|it| it.is_ipv6() == listen.is_ipv6());
+        found.retain(|address| address.is_ipv6() == listen.is_ipv6());
         if found.is_empty() {
             self.other_version = first.or(self.other_version);
         }
@@ -488,10 +498,15 @@ impl PeerDirectory {
         }
         let next = found
             .iter()
-            .find(|it| Some(**it) > entry.address)
+            .find(|address| Some(**address) > entry.address)
             .or(found.first());
-        if let Some(next) = next.filter(|it| entry.may_move() && Some(**it) != entry.address) {
-            if entry.address.is_none_or(|it| !found.contains(&it)) {
+        if let Some(next) =
+            next.filter(|address| entry.may_move() && Some(**address) != entry.address)
+        {
+            if entry
+                .address
+                .is_none_or(|address| !found.contains(&address))
+            {
                 info!("looking for node {id} at {next}");
             }
             (entry.address, self.is_changed) = (Some(*next), true);
@@ -502,7 +517,10 @@ impl PeerDirectory {
     /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the
     /// hint only redirects the link to a node that doesn't answer, and only for a while.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
-        let Some(entry) = self.entry(id).filter(|it| it.second_address != Some(from)) else {
+        let Some(entry) = self
+            .entry(id)
+            .filter(|entry| entry.second_address != Some(from))
+        else {
             return;
         };
         let is_unheard = entry.pongs == 0 && entry.last_heard.elapsed() > PERIOD;
@@ -527,11 +545,11 @@ async fn next_list(changes: &mut Option<watch::Receiver<Option<PeerList>>>) -> O
 /// Sends the addresses of all reachable nodes to each node that answers but isn't in the ring.
 async fn introduce(node: &NodeHandle, links: &[LinkStatus]) {
     let (members, up) = (node.members().await.unwrap_or_default(), || {
-        links.iter().filter(|it| it.is_up)
+        links.iter().filter(|link| link.is_up)
     });
-    let places = up().filter_map(|it| Some((u16::try_from(it.node.0).ok()?, it.address)));
+    let places = up().filter_map(|link| Some((u16::try_from(link.node.0).ok()?, link.address)));
     let bytes = postcard::to_extend(&places.collect::<Vec<_>>(), Topic::Addresses.header());
     let bytes = Bytes::from(bytes.expect("serialization to a vector never fails"));
-    let outside = up().filter(|it| !members.contains(&it.node));
-    node.send_direct(outside.map(|it| (it.node, bytes.clone())).collect());
+    let outside = up().filter(|link| !members.contains(&link.node));
+    node.send_direct(outside.map(|link| (link.node, bytes.clone())).collect());
 }

@@ -227,7 +227,7 @@ async fn a_peer_takes_a_new_node_from_a_changed_file() {
     let mut members = first.node().watch_members();
     first.reconfigure(conf(2, 2).await).await.unwrap_err();
     first.reconfigure(conf(1, 2).await).await.unwrap();
-    let joined = members.wait_for(|it| it.is_quorate && it.present.len() == 2);
+    let joined = members.wait_for(|members| members.is_quorate && members.present.len() == 2);
     tokio::time::timeout(TIME_LIMIT, joined)
         .await
         .unwrap()

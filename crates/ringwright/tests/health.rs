@@ -215,7 +215,7 @@ impl Prometheus {
             stream.read_to_string(&mut answer).await.map(|_| answer)
         };
         until(query, async || {
-            ask().await.is_ok_and(|it| it.contains("\"value\""))
+            ask().await.is_ok_and(|answer| answer.contains("\"value\""))
         })
         .await;
     }

@@ -249,7 +249,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
         Err(ApplyError::UnencodableCommand)
     );
     let reader = replica.clone();
-    let read = tokio::spawn(async move { reader.read(|it| it.text.as_bytes()[0]).await });
+    let read = tokio::spawn(async move { reader.read(|state| state.text.as_bytes()[0]).await });
     assert!(read.await.unwrap_err().is_panic());
     // A young log is compacted after a few commands.
     for _ in 0..3 {
@@ -260,7 +260,7 @@ async fn values_that_cannot_be_decoded_and_panicking_reads_lose_nothing() {
 
     let node = lone_node(150, directory.path()).await;
     let replica = alone(&node, value(Some(1), 0)).await.unwrap();
-    assert_eq!(replica.read(|it| it.text.len()).await, Ok(3 << 20));
+    assert_eq!(replica.read(|state| state.text.len()).await, Ok(3 << 20));
 }
 
 /// Blocks its thread at each command, until the test lets it go on.

@@ -26,7 +26,7 @@ async fn a_clone_of_the_builder_restarts_the_node_on_its_port() {
     for _ in 0..2 {
         let node = second.clone().start().await.unwrap();
         let mut members = node.watch_members();
-        let joined = members.wait_for(|it| it.present.len() == 2);
+        let joined = members.wait_for(|members| members.present.len() == 2);
         tokio::time::timeout(crate::common::TIME_LIMIT, joined)
             .await
             .unwrap()

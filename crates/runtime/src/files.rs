@@ -245,7 +245,7 @@ pub fn unused_name(path: &Path, reason: &str) -> PathBuf {
     let extension = path.extension().map(|end| end.to_string_lossy());
     let extension = extension.map_or(String::new(), |end| format!(".{end}"));
     let name = |number| path.with_file_name(format!("{stem}.{reason}-{number}{extension}"));
-    let free = (1..u32::MAX).map(name).find(|it| !exists(it));
+    let free = (1..u32::MAX).map(name).find(|candidate| !exists(candidate));
     free.unwrap_or_else(|| name(u32::MAX))
 }
 

@@ -102,7 +102,7 @@ impl NodeHandle {
     /// Waits until the node has started, and returns the ids of its nodelist.
     pub async fn nodelist(&self) -> Result<BTreeSet<u32>, RequestError> {
         self.until(|_| true).await?;
-        self.query(|node| node.config().nodes().iter().map(|it| it.id.0).collect())
+        self.query(|node| node.config().nodes().iter().map(|peer| peer.id.0).collect())
             .await
     }
 

@@ -66,7 +66,7 @@ fn gauges_of_placement(me: NodeId, placement: &Placement) -> impl Iterator<Item 
         (
             FAILED,
             name,
-            failures.any(|it| it.node == me && it.resource == *name),
+            failures.any(|failure| failure.node == me && failure.resource == *name),
         )
     });
     let all = running.chain(failed);
@@ -131,7 +131,10 @@ pub(crate) struct Publisher {
 impl Publisher {
     pub(crate) fn new(setup: &Setup) -> Self {
         let publisher = Self::default();
-        let list = setup.agreement.as_ref().map(|it| it.peer_list());
+        let list = setup
+            .agreement
+            .as_ref()
+            .map(|agreement| agreement.peer_list());
         publisher.peers.send_replace(list);
         // The placement names the declared resources before any of them runs.
         #[cfg(feature = "resources")]
@@ -168,7 +171,7 @@ impl Publisher {
                 let gone = gauges_of_placement(NodeId(0), &before).filter(|(_, resource, _)| {
                     resource
                         .as_ref()
-                        .is_some_and(|it| !placement.resources.contains_key(it))
+                        .is_some_and(|resource| !placement.resources.contains_key(resource))
                 });
                 record(me, gone.chain(gauges_of_placement(NodeId(me), placement)));
             }

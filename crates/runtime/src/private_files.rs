@@ -35,7 +35,7 @@ pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
 fn create_durably(directory: &Path) -> io::Result<()> {
     let missing: Vec<_> = directory
         .ancestors()
-        .take_while(|it| !it.as_os_str().is_empty() && !it.exists())
+        .take_while(|ancestor| !ancestor.as_os_str().is_empty() && !ancestor.exists())
         .collect();
     platform::create_directory(directory)?;
     for path in missing {
@@ -94,7 +94,9 @@ fn refuse_foreign_owner(found: &Metadata) -> io::Result<()> {
 
 /// Returns the directory that contains a file.
 pub(crate) fn directory_of(path: &Path) -> &Path {
-    let parent = path.parent().filter(|it| !it.as_os_str().is_empty());
+    let parent = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty());
     parent.unwrap_or(Path::new("."))
 }
 

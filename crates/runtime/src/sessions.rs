@@ -223,7 +223,7 @@ impl Sessions {
         let sessions = self.by_group.get_mut(&member.group)?;
         let index = sessions
             .iter()
-            .position(|it| it.pid == member.pid && is_meant(it))?;
+            .position(|session| session.pid == member.pid && is_meant(session))?;
         let session = sessions.remove(index);
         if sessions.is_empty() {
             self.by_group.remove(&member.group);

@@ -194,7 +194,7 @@ mod tests {
             let (mut receiver, order) = (sender.subscribe(), order.clone());
             tokio::spawn(async move {
                 receiver.changed().await.unwrap_err();
-                order.send_modify(|it| it.push(task));
+                order.send_modify(|tasks| tasks.push(task));
             });
         }
         tokio::task::yield_now().await;
@@ -202,7 +202,7 @@ mod tests {
         let mut order = order.subscribe();
         assert!(
             order
-                .wait_for(|it| it.len() == 20)
+                .wait_for(|tasks| tasks.len() == 20)
                 .await
                 .unwrap()
                 .is_sorted()
@@ -217,7 +217,7 @@ mod tests {
         drop(sender);
         assert_eq!(receiver.changed().await, Ok(()));
         assert_eq!(receiver.changed().await, Err(Closed));
-        assert_eq!(*receiver.wait_for(|it| *it == 1).await.unwrap(), 1);
-        receiver.wait_for(|it| *it == 2).await.unwrap_err();
+        assert_eq!(*receiver.wait_for(|value| *value == 1).await.unwrap(), 1);
+        receiver.wait_for(|value| *value == 2).await.unwrap_err();
     }
 }

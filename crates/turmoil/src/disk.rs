@@ -101,8 +101,9 @@ impl Files {
     /// Points a path at an inode, or removes the path. A file is freed with its last path.
     fn set_name(&mut self, path: &Path, inode: Option<u64>) {
         let old = self.names.remove(path);
-        self.names.extend(inode.map(|it| (path.to_owned(), it)));
-        if let Some(old) = old.filter(|old| self.names.values().all(|it| it != old)) {
+        self.names
+            .extend(inode.map(|inode| (path.to_owned(), inode)));
+        if let Some(old) = old.filter(|old| self.names.values().all(|inode| inode != old)) {
             self.inodes.remove(&old);
         }
     }
@@ -208,13 +209,13 @@ impl State {
                     self.dirty.push(change);
                 }
                 Call::Sync(inode) => {
-                    for change in self.dirty.extract_if(.., |it| it.inode() == inode) {
+                    for change in self.dirty.extract_if(.., |change| change.inode() == inode) {
                         self.durable.apply(&change);
                     }
                 }
                 Call::FailedSync(inode) => self
                     .dirty
-                    .retain(|it| !matches!(it, Change::Write(of, ..) if *of == inode)),
+                    .retain(|change| !matches!(change, Change::Write(of, ..) if *of == inode)),
             }
         }
     }
@@ -301,9 +302,12 @@ impl Disk {
             .inodes
             .values()
             .chain(files.inodes.values())
-            .map(|it| it.modified);
+            .map(|inode| inode.modified);
         let now = times.max().unwrap_or_default() + Duration::from_secs(1);
-        files.inodes.values_mut().for_each(|it| it.modified = now);
+        files
+            .inodes
+            .values_mut()
+            .for_each(|inode| inode.modified = now);
         state.durable = files;
         state.restart();
     }
@@ -371,8 +375,8 @@ impl Disk {
             .unwrap_or(0);
         files
             .inodes
-            .retain(|number, _| files.names.values().any(|it| it == number));
-        let contents = files.inodes.values_mut().map(|it| &mut it.bytes);
+            .retain(|number, _| files.names.values().any(|named| named == number));
+        let contents = files.inodes.values_mut().map(|inode| &mut inode.bytes);
         let mut large: Vec<_> = contents.filter(|file| file.len() > largest / 2).collect();
         let chosen = index(rng.below(large.len().max(1) as u64));
         if let Some(file) = large.get_mut(chosen)
@@ -394,7 +398,7 @@ impl Disk {
         self.state()
             .unfinished
             .iter()
-            .any(|it| matches!(it, Call::Sync(_)))
+            .any(|call| matches!(call, Call::Sync(_)))
     }
 
     /// Makes all changes durable, as if only the process had ended.
@@ -427,7 +431,7 @@ impl Disk {
             let changes: Vec<_> = state
                 .dirty
                 .iter()
-                .filter(|it| it.inode() == inode)
+                .filter(|change| change.inode() == inode)
                 .collect();
             let (kept, lost) = changes.split_at(index(rng.range(0, changes.len() as u64)));
             for change in kept {

@@ -141,8 +141,8 @@ impl SimHosts {
             let (power, installed, blocker) =
                 (PowerGuard(system.clone()), system.install(), system.boot());
             let has_process = !system.conditions.borrow().is_idle;
-            let [first, second] =
-                [has_process, has_process && has_second].map(|it| it.then(&*software));
+            let [first, second] = [has_process, has_process && has_second]
+                .map(|is_present| is_present.then(&*software));
             async move {
                 let (power, _installed) = (power, installed);
                 spawn_local(async move { blocker.run().await });

@@ -19,8 +19,12 @@ pub(crate) fn dispatch() -> &'static Dispatch {
     // whether the site is enabled, and keeps the answer for all threads. That thread may belong to
     // another test, which has no subscriber.
     static BOTH: LazyLock<[Dispatch; 2]> = LazyLock::new(|| {
-        let filter = std::env::var("RUST_LOG").ok().filter(|it| !it.is_empty());
-        let printed: Targets = filter.and_then(|it| it.parse().ok()).unwrap_or_default();
+        let filter = std::env::var("RUST_LOG")
+            .ok()
+            .filter(|text| !text.is_empty());
+        let printed: Targets = filter
+            .and_then(|text| text.parse().ok())
+            .unwrap_or_default();
         [printed.clone(), printed].map(|printed| Dispatch::new(Logs { printed }))
     });
     &BOTH[0]
@@ -84,7 +88,7 @@ impl Subscriber for Logs {
     fn enter(&self, _: &Id) {}
 
     fn exit(&self, _: &Id) {
-        recorder::with(|it| (it.running, it.is_between_steps) = (None, true));
+        recorder::with(|recorder| (recorder.running, recorder.is_between_steps) = (None, true));
     }
 
     fn event(&self, event: &tracing::Event<'_>) {
@@ -96,27 +100,29 @@ impl Subscriber for Logs {
                 name => _ = write!(text, " {name}={value:?}"),
             },
         );
-        recorder::with(|it| {
-            if it.is_dropping_tasks() {
+        recorder::with(|recorder| {
+            if recorder.is_dropping_tasks() {
                 return;
             }
-            let host = it.host();
-            if let Some(seed) = it.logged_seed
+            let host = recorder.host();
+            if let Some(seed) = recorder.logged_seed
                 && self.is_printed(metadata)
             {
                 println!(
                     "seed {seed} {:7.3} s  {host:8} {level:5} {}: {text}",
-                    it.now().as_secs_f64(),
+                    recorder.now().as_secs_f64(),
                     crate_of(metadata)
                 );
             }
             match (is_recorded(metadata), is_of_node(metadata)) {
                 // The timeline has its own entries for members and owners.
                 (true, true)
-                    if ["members[", "left["].iter().any(|it| text.starts_with(it))
+                    if ["members[", "left["]
+                        .iter()
+                        .any(|prefix| text.starts_with(prefix))
                         || text.contains("has lost its ownership") => {}
-                (true, true) => it.push(host, Event::Node(text)),
-                (true, false) => it.push(host, Event::Program(level, text)),
+                (true, true) => recorder.push(host, Event::Node(text)),
+                (true, false) => recorder.push(host, Event::Program(level, text)),
                 (false, _) => {}
             }
         });
@@ -128,7 +134,9 @@ struct HostName;
 
 impl Visit for HostName {
     fn record_str(&mut self, _: &Field, name: &str) {
-        recorder::with(|it| (it.running, it.is_between_steps) = (Some(name.into()), false));
+        recorder::with(|recorder| {
+            (recorder.running, recorder.is_between_steps) = (Some(name.into()), false);
+        });
     }
 
     fn record_debug(&mut self, _: &Field, _: &dyn fmt::Debug) {}

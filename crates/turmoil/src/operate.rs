@@ -26,12 +26,13 @@ pub async fn operate(node: &Node) -> Ended {
         if let Ok(ended) = tokio::time::timeout(POLL_PERIOD, node.ended()).await {
             return ended;
         }
-        let Some(Some((change, _in_flight))) = recorder::with(|it| it.take_call(node)) else {
+        let Some(Some((change, _in_flight))) = recorder::with(|recorder| recorder.take_call(node))
+        else {
             continue;
         };
         observer::mark_call("while it changes", &"the peers");
         let result = node.change_peers(change).await;
-        recorder::with(|it| it.on_answer(result.map_err(|why| why.to_string())));
+        recorder::with(|recorder| recorder.on_answer(result.map_err(|why| why.to_string())));
     }
 }
 
@@ -41,7 +42,8 @@ pub async fn operate(node: &Node) -> Ended {
 /// Returns `None` unless a fault of [`FaultKind::PEER_CHANGES`] has emptied this host's disk.
 #[must_use]
 pub fn new_node() -> Option<Builder> {
-    let (me, list) = recorder::with(|it| it.operator.new_nodes.get(&*it.host()).cloned())??;
+    let (me, list) =
+        recorder::with(|recorder| recorder.operator.new_nodes.get(&*recorder.host()).cloned())??;
     let peers = list.peers.iter();
     let addresses = (peers.clone()).filter_map(|(id, peer)| Some((*id, peer.address.as_ref()?)));
     let builder = Node::builder(me).peers(addresses).quorum(list.quorum);

@@ -23,21 +23,21 @@ pub(crate) fn install_hook() {
                 system.note_panic(&text);
             }
             // A search repeats a failure dozens of times, and its report has the message.
-            let is_quiet = recorder::with(|it| {
+            let is_quiet = recorder::with(|recorder| {
                 // If tokio itself panics in a task after the failure, the process may abort before
                 // the report.
-                if let Some((_, failure)) = &it.failure
+                if let Some((_, failure)) = &recorder.failure
                     && PANIC_ENDS_RUNTIME
                     && tokio::task::try_id().is_some()
                     && info
                         .location()
-                        .is_some_and(|it| it.file().contains("scheduler"))
-                    && let Some(replay) = it.replay.take()
+                        .is_some_and(|location| location.file().contains("scheduler"))
+                    && let Some(replay) = recorder.replay.take()
                 {
                     let _ = writeln!(stderr(), "{failure}\n{replay}");
                 }
-                it.on_panic(&text);
-                !it.is_replay
+                recorder.on_panic(&text);
+                !recorder.is_replay
             });
             if is_quiet != Some(true) {
                 earlier(info);
@@ -49,7 +49,7 @@ pub(crate) fn install_hook() {
 fn describe(info: &PanicHookInfo<'_>) -> String {
     let place = info
         .location()
-        .map_or(String::new(), |it| format!(" at {it}"));
+        .map_or(String::new(), |location| format!(" at {location}"));
     format!(
         "panicked{place}: {}",
         ringwright_faults::panic_text(info.payload())

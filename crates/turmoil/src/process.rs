@@ -21,11 +21,11 @@ use crate::system::{Conditions, System};
 /// [`SimHosts::add`](crate::SimHosts::add).
 pub fn shutdown_signal() -> impl Future<Output = ()> + Send + 'static {
     let conditions = own_system("shutdown_signal").conditions;
-    conditions.send_modify(|it| it.process.handles_signal = true);
+    conditions.send_modify(|conditions| conditions.process.handles_signal = true);
     async move {
         _ = conditions
             .subscribe()
-            .wait_for(|it| it.process.has_signal)
+            .wait_for(|conditions| conditions.process.has_signal)
             .await;
     }
 }
@@ -67,7 +67,7 @@ pub(crate) async fn run(
         }
         system
             .conditions
-            .send_modify(|it| it.process.has_exited = true);
+            .send_modify(|conditions| conditions.process.has_exited = true);
     }
     // The kernel goes on.
     std::future::pending().await
@@ -81,7 +81,7 @@ async fn run_both(system: &System, first: Program, second: Option<Program>) -> t
     };
     let until = |is_started_twice| {
         let mut conditions = system.conditions.subscribe();
-        let is_so = move |it: &Conditions| it.is_started_twice == is_started_twice;
+        let is_so = move |conditions: &Conditions| conditions.is_started_twice == is_started_twice;
         async move { conditions.wait_for(is_so).await.is_ok() }
     };
     let mut second = pin!(async {

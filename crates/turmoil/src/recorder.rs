@@ -142,13 +142,13 @@ pub(crate) fn record<T>(recorder: Recorder, run: impl FnOnce() -> T) -> (T, Reco
 pub(crate) fn with<T>(act: impl FnOnce(&mut Recorder) -> T) -> Option<T> {
     // The panic hook may come here while the recorder is borrowed, or while the thread ends.
     RECORDER
-        .try_with(|it| it.try_borrow_mut().ok()?.as_mut().map(act))
+        .try_with(|cell| cell.try_borrow_mut().ok()?.as_mut().map(act))
         .ok()?
 }
 
 /// Adds an event of the search itself.
 pub(crate) fn note(host: &str, event: Event) {
-    with(|it| it.push(host.into(), event));
+    with(|recorder| recorder.push(host.into(), event));
 }
 
 impl Recorder {
@@ -322,14 +322,14 @@ struct ThreadObserver;
 
 impl Observer for ThreadObserver {
     fn on_event(&self, event: observer::Event<'_>) {
-        with(|it| it.on_event(event));
+        with(|recorder| recorder.on_event(event));
     }
 
     fn on_fault_point(&self, name: &str) -> Option<Duration> {
-        with(|it| it.on_point(Trigger::Point(name.into())))?
+        with(|recorder| recorder.on_point(Trigger::Point(name.into())))?
     }
 
     fn on_call(&self, what: &'static str, place: &dyn Display) -> Option<Duration> {
-        with(|it| it.on_point(Trigger::Call(what, place.to_string())))?
+        with(|recorder| recorder.on_point(Trigger::Call(what, place.to_string())))?
     }
 }

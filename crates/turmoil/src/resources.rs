@@ -84,8 +84,16 @@ impl Resource {
     /// Returns when two hosts have first held the resource together, with the earlier holder first.
     fn overlap(&self) -> Option<(Duration, [&str; 2], bool)> {
         let periods = || {
-            let hosts = self.hosts.iter().filter(|(_, it)| !it.accepts_two_holders);
-            hosts.flat_map(|(host, it)| it.held.iter().map(move |period| (&**host, it, period)))
+            let hosts = self
+                .hosts
+                .iter()
+                .filter(|(_, state)| !state.accepts_two_holders);
+            hosts.flat_map(|(host, state)| {
+                state
+                    .held
+                    .iter()
+                    .map(move |period| (&**host, state, period))
+            })
         };
         periods()
             .flat_map(|one| periods().map(move |other| (one, other)))
@@ -125,7 +133,10 @@ impl Resources {
         change: Change<'_>,
     ) -> bool {
         let is_added = !self.declared.contains_key(name)
-            && self.declared.values().any(|it| it.last_host.is_some());
+            && self
+                .declared
+                .values()
+                .any(|resource| resource.last_host.is_some());
         let resource = self.declared.entry(name.into()).or_default();
         resource.is_added |= is_added;
         let instance = resource.hosts.entry(host.clone()).or_default();
@@ -162,7 +173,8 @@ impl Resources {
                 let was_started = std::mem::replace(&mut instance.is_started, true);
                 // With two accepted holders, their monitors take turns.
                 !was_started
-                    && (resource.last_host.replace(host.clone())).is_some_and(|it| it != *host)
+                    && (resource.last_host.replace(host.clone()))
+                        .is_some_and(|previous| previous != *host)
             }
             Change::Starting | Change::Failed(_) | Change::Stopping | Change::Stopped => {
                 instance.is_started = false;

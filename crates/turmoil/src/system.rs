@@ -256,7 +256,7 @@ impl System {
     /// Prepares a new process on the current runtime. The caller has to run the result.
     pub(crate) fn boot(&self) -> Arc<TaskBlocker> {
         self.conditions
-            .send_modify(|it| it.process = Shutdown::default());
+            .send_modify(|conditions| conditions.process = Shutdown::default());
         self.state()
             .blocker
             .insert(Arc::new(TaskBlocker::new()))
@@ -362,7 +362,7 @@ impl System {
         // The code that panics may hold the lock.
         if let Ok(mut state) = self.state.try_lock() {
             state.panic.get_or_insert_with(|| description.to_owned());
-            state.tasks.drain(..).for_each(|it| it.abort());
+            state.tasks.drain(..).for_each(|task| task.abort());
             state.network.take().into_iter().for_each(Waker::wake);
         }
     }
@@ -472,7 +472,7 @@ impl host::SimulatedMachine for System {
         self.state()
             .blocker
             .as_ref()
-            .map(|it| it.own_tasks.clone())
+            .map(|runtime| runtime.own_tasks.clone())
             .unwrap_or_default()
     }
 
@@ -480,14 +480,18 @@ impl host::SimulatedMachine for System {
         if PANIC_ENDS_RUNTIME {
             let tasks = &mut self.state().tasks;
             if tasks.len() == tasks.capacity() {
-                tasks.retain(|it| !it.is_finished());
+                tasks.retain(|task| !task.is_finished());
             }
             tasks.push(task);
         }
     }
 
     fn leaks_tasks(&self) -> bool {
-        PANIC_ENDS_RUNTIME && self.state.try_lock().is_ok_and(|it| it.panic.is_some())
+        PANIC_ENDS_RUNTIME
+            && self
+                .state
+                .try_lock()
+                .is_ok_and(|state| state.panic.is_some())
     }
 
     fn node_slot(&self) -> Option<host::NodeSlot> {

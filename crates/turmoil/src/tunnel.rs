@@ -71,7 +71,7 @@ pub(crate) async fn serve(system: System, own: IpAddr) -> turmoil::Result {
             () = poll_fn(|cx| system.poll_outgoing(cx)) => {}
         }
         // This keeps the time of a report right if the test steps the simulation itself.
-        crate::recorder::with(|it| it.now());
+        crate::recorder::with(|recorder| recorder.now());
         for outgoing in system.take_outgoing() {
             if let Outgoing::Packet { from, to, bytes } = outgoing {
                 frames.push(PACKET, from.port(), to, &bytes);

@@ -77,7 +77,10 @@ impl AdminSocket {
         for _ in 0..LOCK_ATTEMPTS {
             let path = path.to_owned();
             let bind = move || {
-                let directory = path.parent().filter(|it| *it != "").unwrap_or(".".as_ref());
+                let directory = path
+                    .parent()
+                    .filter(|parent| *parent != "")
+                    .unwrap_or(".".as_ref());
                 // A volume's directory may be writable by a group. The socket's mode and the check
                 // of each client still keep that group out.
                 if !files::exists(directory) {
@@ -142,11 +145,13 @@ async fn serve_client(mut client: Client, node: Weak<ReplicatedNode>) -> io::Res
         Request::Overview => return client.answer(&Answer::Ok(overview(&node).await)).await,
         Request::Metrics => return client.answer(&Answer::Ok(node.metrics().await)).await,
         // Both would wait for the program's state.
-        Request::Backup(_) | Request::Compare if node.view().await.is_ok_and(|it| it.is_hung) => {
+        Request::Backup(_) | Request::Compare
+            if node.view().await.is_ok_and(|view| view.is_hung) =>
+        {
             report(&mut client, Err(text(ReadinessError::Hung))).await;
         }
         Request::Backup(directory) => {
-            for_each_replica(&mut client, &node, |it| back_up(it, &directory)).await;
+            for_each_replica(&mut client, &node, |name| back_up(name, &directory)).await;
         }
         Request::Compare => for_each_replica(&mut client, &node, compare).await,
         Request::Drain => {
@@ -312,14 +317,14 @@ async fn compare(replica: Remote) -> Step {
     for (node, digest) in status
         .digests
         .into_iter()
-        .chain(missing.into_iter().map(|it| (it, None)))
+        .chain(missing.into_iter().map(|node| (node, None)))
     {
         groups.entry(digest).or_default().insert(node);
     }
     let describe = |(digest, nodes): (&Option<u64>, _)| {
         format!(
             "{} on node {}",
-            digest.map_or("no digest".into(), |it| format!("{it:016x}")),
+            digest.map_or("no digest".into(), |digest| format!("{digest:016x}")),
             list(nodes)
         )
     };
@@ -371,7 +376,7 @@ async fn overview(node: &ReplicatedNode) -> Overview {
         .chain(&view.identity.voters.nodes())
     {
         let peer = view.registry.peers().get(id);
-        let mut role = match peer.map(|it| it.role) {
+        let mut role = match peer.map(|peer| peer.role) {
             Some(Role::Learner) => "learner",
             Some(Role::Leaving) => "leaving",
             None if view.identity.voters.get(*id).is_none() => "no peer",
@@ -388,7 +393,7 @@ async fn overview(node: &ReplicatedNode) -> Overview {
         overview.peers.insert(
             *id,
             Peer {
-                address: peer.map(|it| it.address.clone()).unwrap_or_default(),
+                address: peer.map(|peer| peer.address.clone()).unwrap_or_default(),
                 role,
                 is_present: view.members.contains(id),
             },
@@ -436,7 +441,7 @@ fn describe(me: NodeId, status: &Status) -> Replica {
     };
     Replica {
         name: String::new(),
-        not_ready: status.not_ready.map(|it| it.to_string()),
+        not_ready: status.not_ready.map(|reason| reason.to_string()),
         is_unavailable: status.unavailability.is_some(),
         is_log_unsound: status.log_condition != LogCondition::Sound,
         is_in_doubt: status.is_in_doubt,

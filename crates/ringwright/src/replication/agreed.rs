@@ -89,7 +89,7 @@ impl AgreedPeers {
             stored: String::new(),
             writer: None,
         };
-        if let Some(file) = this.path.as_ref().map(|it| it.join(FILE)) {
+        if let Some(file) = this.path.as_ref().map(|directory| directory.join(FILE)) {
             // The file only has hints, so it doesn't matter if it is damaged or missing.
             let bytes = host::on_disk(move || files::read(&file))
                 .await
@@ -100,8 +100,8 @@ impl AgreedPeers {
             let lines = text.lines().filter_map(|line| line.split_once(' '));
             let format = lines.clone().find(|(word, _)| *word == "format");
             if let Some(format) = format
-                .and_then(|it| it.1.parse::<u8>().ok())
-                .filter(|it| *it != FORMAT)
+                .and_then(|field| field.1.parse::<u8>().ok())
+                .filter(|format| *format != FORMAT)
             {
                 warn!(
                     "the file `{FILE}` has format {format} and not format {FORMAT}, so it is neither used nor changed"
@@ -141,7 +141,7 @@ impl AgreedPeers {
         if let Some(next) = self
             .directory
             .next_credentials
-            .take_if(|it| it.fingerprint() == fingerprint)
+            .take_if(|credentials| credentials.fingerprint() == fingerprint)
         {
             self.directory.credentials = next;
         }
@@ -152,7 +152,7 @@ impl AgreedPeers {
         self.directory
             .entries
             .values_mut()
-            .for_each(|it| it.agreed = None);
+            .for_each(|replica| replica.agreed = None);
         for (id, address) in peers {
             if let Ok(place) = Address::from(address).of_peer(id)
                 && let Some(entry) = self.directory.entry(id)
@@ -249,7 +249,9 @@ impl AgreedPeers {
             return;
         }
         let (registry, key) = (&view.registry, self.fingerprint());
-        let ready = registry.running().filter(|(.., it)| it.key == key);
+        let ready = registry
+            .running()
+            .filter(|(.., profile)| profile.key == key);
         let ready: BTreeSet<u32> = ready.map(|(_, id, _)| id).collect();
         // Absent voters are waited for too. Such a voter may just be restarting, and the change can
         // be rolled back until the last voter has the key.
@@ -258,7 +260,12 @@ impl AgreedPeers {
             info!("all voters and members have the new key, and change to it");
             (self.directory.credentials, self.directory.is_changed) = (next, true);
         }
-        let peers = || registry.peers().iter().map(|(id, it)| (*id, &*it.address));
+        let peers = || {
+            registry
+                .peers()
+                .iter()
+                .map(|(id, peer)| (*id, &*peer.address))
+        };
         let text = format!(
             "format {FORMAT}\nkey {}\n",
             self.directory.credentials.fingerprint()

@@ -217,7 +217,7 @@ impl CoordinationRunner for Coordination {
                 // The caller may be gone.
                 let _ = self
                     .opening
-                    .take_if(|it| it.0 == id)
+                    .take_if(|opening| opening.0 == id)
                     .map(|(_, reply)| reply.send(result));
             }
             InputKind::Commands(id) => {

@@ -55,7 +55,7 @@ impl ReplicatedNode {
             return Err(ReadinessError::NeedsEarlierDisk(name.into()));
         }
         for replica in self.replicas.all() {
-            match replica.status().await.map(|it| it.not_ready) {
+            match replica.status().await.map(|status| status.not_ready) {
                 Ok(None) => {}
                 Ok(Some(why)) => return Err(ReadinessError::Replica(replica.name, why)),
                 Err(_) => {
@@ -113,7 +113,7 @@ impl ReplicatedNode {
         self.runtime
             .until(move |core| {
                 core.coordinator()
-                    .and_then(|it| it.view())
+                    .and_then(|coordinator| coordinator.view())
                     .is_none_or(is_done)
             })
             .await

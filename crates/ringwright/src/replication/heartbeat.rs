@@ -46,7 +46,7 @@ impl Heartbeat {
     fn is_stuck(&self) -> bool {
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
         states.iter_mut().fold(false, |is_stuck, (state, last)| {
-            let call = state.upgrade().and_then(|it| it.current_call());
+            let call = state.upgrade().and_then(|state| state.current_call());
             let is_same = std::mem::replace(last, call) == call && call.is_some();
             is_stuck || is_same
         })

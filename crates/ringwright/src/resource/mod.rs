@@ -108,7 +108,7 @@ impl Declared {
             let hosts = list
                 .peers
                 .values()
-                .filter_map(|it| ip(it.address.as_ref()?));
+                .filter_map(|resource| ip(resource.address.as_ref()?));
             let hosts = hosts.collect();
             addresses = host::on_disk(|| Addresses::open(hosts))
                 .await

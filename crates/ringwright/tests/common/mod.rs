@@ -62,7 +62,8 @@ pub(crate) fn lacks_multicast() -> bool {
 /// Like [`lacks_multicast`], for a test that also needs the Linux variant's reports of closed
 /// ports.
 pub(crate) fn lacks_error_reports() -> bool {
-    let is_portable = std::env::var("RINGWRIGHT_PLATFORM").is_ok_and(|it| it == "portable");
+    let is_portable =
+        std::env::var("RINGWRIGHT_PLATFORM").is_ok_and(|platform| platform == "portable");
     lacks_multicast() || is_skipped(is_portable, "the error queue")
 }
 

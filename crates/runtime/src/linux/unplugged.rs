@@ -46,11 +46,14 @@ async fn wait_until_lasting(node: &NodeHandle) {
 async fn forget_failed_starts(node: &NodeHandle, name: &str) {
     let me = node.me();
     let failed = node.query(move |node| {
-        let status = node.manager().and_then(|it| it.shared().nodes.get(&me));
+        let status = node
+            .manager()
+            .and_then(|manager| manager.shared().nodes.get(&me));
         let histories = status.into_iter().flat_map(|status| &status.resources);
         let failed = histories.filter(|(_, history)| {
             let failure = history.records().get("last_failure_0");
-            history.agent.is_address() && failure.is_some_and(|it| it.operation == Operation::Start)
+            history.agent.is_address()
+                && failure.is_some_and(|failure| failure.operation == Operation::Start)
         });
         failed.map(|(id, _)| id.clone()).collect::<Vec<_>>()
     });

@@ -34,7 +34,7 @@ cfg_select! {
         pub async fn accept_trusted(listener: &Listener) -> io::Result<Stream> {
             loop {
                 let (stream, _) = listener.accept().await?;
-                if stream.peer_cred().is_ok_and(|it| is_trusted(it.uid())) {
+                if stream.peer_cred().is_ok_and(|peer| is_trusted(peer.uid())) {
                     return Ok(stream);
                 }
             }

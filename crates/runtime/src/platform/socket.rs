@@ -238,7 +238,10 @@ mod tests {
 
     #[tokio::test]
     async fn the_linux_variant_reports_a_closed_port() {
-        for (socket, _) in both_kinds().iter().filter(|(it, _)| !it.is_portable()) {
+        for (socket, _) in both_kinds()
+            .iter()
+            .filter(|(socket, _)| !socket.is_portable())
+        {
             let closed = closed_port();
             socket.send(closed, b"nobody is there", 15).unwrap();
             let report = loop {

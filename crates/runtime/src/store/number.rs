@@ -34,7 +34,7 @@ impl NumberFile {
             return Ok(None);
         };
         let len = content.len();
-        if let Some(number) = content.try_into().ok().filter(|it| is_plausible(*it)) {
+        if let Some(number) = content.try_into().ok().filter(|bytes| is_plausible(*bytes)) {
             self.file = files::open(&self.path)?.map(Arc::new);
             return Ok(Some(number));
         }

@@ -79,7 +79,7 @@ impl Port {
     /// Binds a socket of the simulated machine; `None` on a real one.
     fn simulated(address: SocketAddr, is_unfragmented: bool) -> Option<io::Result<Self>> {
         let endpoint = host::simulated()?.bind(address, !is_unfragmented);
-        Some(endpoint.map(|it| Self::over(Backing::Simulated(it), is_unfragmented)))
+        Some(endpoint.map(|endpoint| Self::over(Backing::Simulated(endpoint), is_unfragmented)))
     }
 
     pub(crate) fn bind(socket: Socket, address: SocketAddr) -> io::Result<Self> {

@@ -85,7 +85,8 @@ struct Silence {
 impl TcpProbes {
     /// Records a ping, and starts a probe if earlier pings went unanswered.
     pub(super) fn on_ping(&mut self, own: IpAddr, host: IpAddr, now: Instant) {
-        self.silences.retain(|_, it| now - it.last_ping < PAUSE_MAX);
+        self.silences
+            .retain(|_, silence| now - silence.last_ping < PAUSE_MAX);
         let silence = self.silences.entry(host).or_insert(Silence {
             first_ping: now,
             last_ping: now,
@@ -118,7 +119,7 @@ impl TcpProbes {
     /// Starts an attempt to connect.
     fn start(&mut self, own: IpAddr, host: IpAddr) {
         self.attempts.retain(|_, attempts| {
-            attempts.retain(|it| !it.is_finished());
+            attempts.retain(|attempt| !attempt.is_finished());
             !attempts.is_empty()
         });
         let attempts = self.attempts.entry(host).or_default();

@@ -185,8 +185,9 @@ impl<'a> Setting<'a> {
     /// default.
     #[must_use]
     pub fn period(self) -> Duration {
-        let parse =
-            |text: &str| parse_duration(text, Strictness::Lenient).filter(|it| !it.is_zero());
+        let parse = |text: &str| {
+            parse_duration(text, Strictness::Lenient).filter(|duration| !duration.is_zero())
+        };
         self.parsed(parse).unwrap_or_default()
     }
 
@@ -200,7 +201,12 @@ impl<'a> Setting<'a> {
     /// value nor the default is above zero.
     #[must_use]
     pub fn limit(self) -> Option<usize> {
-        self.parsed(|text| parse_score(text).try_into().ok().filter(|it| *it > 0))
+        self.parsed(|text| {
+            parse_score(text)
+                .try_into()
+                .ok()
+                .filter(|number| *number > 0)
+        })
     }
 
     fn parsed<T>(self, parse: impl Fn(&str) -> Option<T>) -> Option<T> {
@@ -313,7 +319,7 @@ impl Kind {
             Percentage => (
                 value
                     .strip_suffix('%')
-                    .is_some_and(|it| it.parse::<u32>().is_ok()),
+                    .is_some_and(|percent| percent.parse::<u32>().is_ok()),
                 &["a percentage such as 80%"],
             ),
             Time => (is_time(Strictness::Pcs), &["a time such as 30s or 5min"]),
@@ -492,7 +498,7 @@ pub fn unsupported(name: &str, value: &str) -> Option<&'static str> {
         "no-quorum-policy"
             if ["fence", "suicide"]
                 .iter()
-                .any(|it| it.eq_ignore_ascii_case(value)) =>
+                .any(|word| word.eq_ignore_ascii_case(value)) =>
         {
             Some(
                 "a partition without quorum stops its resources; with stonith-watchdog-timeout, a host that can't is reset",

@@ -24,7 +24,9 @@ pub fn is_inside_unmanaged_parent(cib: &Cib, sets: &[&[NvSet]]) -> bool {
     let is_unmanaged = |level: usize| {
         let flag = |name| {
             let all = sets[level..].iter().copied().flatten();
-            let mut all = all.chain(&cib.rsc_defaults).filter(|it| it.rule.is_none());
+            let mut all = all
+                .chain(&cib.rsc_defaults)
+                .filter(|set| set.rule.is_none());
             all.find_map(|set| set.get(name)).and_then(parse_bool)
         };
         flag("is-managed") == Some(false) || flag("maintenance") == Some(true)

@@ -345,7 +345,7 @@ fn check_addresses(machine: &Machine, taken: &mut BTreeSet<IpAddr>) -> Result<()
     let nodes = machine.config().nodes;
     let is_loopback = |written: &&str| {
         let address = written.parse::<IpAddr>();
-        address.is_ok_and(|it| it.is_loopback()) || written.eq_ignore_ascii_case("localhost")
+        address.is_ok_and(|ip| ip.is_loopback()) || written.eq_ignore_ascii_case("localhost")
     };
     let mut written = nodes.iter().filter_map(|node| node.ring0_addr());
     if let Some(address) = written.find(is_loopback) {
@@ -353,7 +353,11 @@ fn check_addresses(machine: &Machine, taken: &mut BTreeSet<IpAddr>) -> Result<()
             "each node gets a host of its own, so no other node could reach {address}"
         ));
     }
-    match machine.addresses.iter().find(|it| !taken.insert(**it)) {
+    match machine
+        .addresses
+        .iter()
+        .find(|address| !taken.insert(**address))
+    {
         Some(address) => refuse(format!(
             "the nodelist has {address} twice; `duplicate_address` simulates a second owner"
         )),

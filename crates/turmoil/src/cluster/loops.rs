@@ -137,7 +137,9 @@ impl Loops {
             program: self.program.clone(),
             process,
             system: host.system.clone(),
-            addresses: addresses.map(|(ip, it)| (*ip, it.subscribe())).collect(),
+            addresses: addresses
+                .map(|(ip, sender)| (*ip, sender.subscribe()))
+                .collect(),
             calls,
             engine: engine.clone(),
         }));
@@ -271,7 +273,9 @@ impl EventLoops for Loops {
             let system = &host.system;
             assert!(!system.has_panicked(), "{}", system.panic_message());
             if let Some((engine, _)) = &host.process {
-                host.take_output(is_embedded, |it| reports.push((engine.incarnation, it)));
+                host.take_output(is_embedded, |output| {
+                    reports.push((engine.incarnation, output))
+                });
             }
         }
         if let Err(error) = result.unwrap_or_else(|panic| resume_unwind(panic)) {

@@ -27,7 +27,10 @@ impl Cluster {
         let mut entries: Vec<_> = self.recorder.timeline.iter().collect();
         // A tick's log events are recorded before its rings.
         entries.sort_by_key(|entry| entry.time);
-        let lines: Vec<_> = entries.iter().filter_map(|it| self.line(it)).collect();
+        let lines: Vec<_> = entries
+            .iter()
+            .filter_map(|entry| self.line(entry))
+            .collect();
         let skipped = lines.len().saturating_sub(count);
         if skipped > 0 {
             let _ = writeln!(text, "({skipped} earlier lines are in `Cluster::timeline`)");
@@ -107,7 +110,7 @@ impl Cluster {
     /// with each handover.
     fn is_embedded_pair(&self) -> bool {
         let mut options = self.hosts.values().filter_map(|host| host.quorum.as_ref());
-        self.hosts.len() == 2 && options.all(|it| it.nodes.len() == 2)
+        self.hosts.len() == 2 && options.all(|options| options.nodes.len() == 2)
     }
 
     /// Checks that a node of a pair only has quorum alone if its present rule allows that, and that
@@ -118,7 +121,7 @@ impl Cluster {
         }
         let is_alone = |id: NodeId| {
             let status = self.world.status(id);
-            status.is_some_and(|it| it.quorate && it.members == [id])
+            status.is_some_and(|status| status.quorate && status.members == [id])
         };
         let alone = self.hosts.iter().filter(|(id, _)| is_alone(**id));
         let alone: Vec<_> = alone.collect();

@@ -49,8 +49,8 @@ impl std::fmt::Debug for Failure {
 impl Failure {
     /// Reports a run that has failed. `remark` goes between the error and the faults.
     pub(super) fn of_run(runner: &Runner<'_>, mut run: Run, remark: Option<String>) -> Self {
-        run.timeline.retain(|it| !it.event.is_packet());
-        run.timeline.sort_by_key(|it| it.time);
+        run.timeline.retain(|entry| !entry.event.is_packet());
+        run.timeline.sort_by_key(|entry| entry.time);
         let (seed, error) = (run.seed, run.error.clone().unwrap_or_default());
         let mut lines = vec![format!(
             "seed {seed} fails at {:.3} s: {error}",
@@ -65,12 +65,12 @@ impl Failure {
                 counted(count, "fault")
             ),
         });
-        lines.extend(run.faults.iter().map(|it| format!("  {it}")));
+        lines.extend(run.faults.iter().map(|fault| format!("  {fault}")));
         let (head, replay) = (wrap(&lines.join("\n")), runner.replay(seed, &run.variant));
         let page = page::write(&runner.name, &run, &format!("{head}\n{replay}"));
         let place = page.as_ref().map_or_else(
             |error| format!("not written: {error}"),
-            |it| it.display().to_string(),
+            |path| path.display().to_string(),
         );
         let report = [
             vec![head],
@@ -143,9 +143,9 @@ fn merge_equal_events(timeline: &[Entry]) -> Vec<Line<'_>> {
             .iter_mut()
             .rev()
             .take(reach)
-            .take_while(|it| topic(&it.first.event).is_some());
+            .take_while(|line| topic(&line.first.event).is_some());
         if let Some(line) =
-            recent.find(|it| it.text == text && entry.time <= it.first.time + SAME_MOMENT)
+            recent.find(|line| line.text == text && entry.time <= line.first.time + SAME_MOMENT)
         {
             line.hosts.insert(&entry.host);
             line.count += 1;
@@ -163,8 +163,8 @@ fn merge_equal_events(timeline: &[Entry]) -> Vec<Line<'_>> {
 
 /// Returns the words of a text that contain a digit.
 fn numbers(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|it: char| !it.is_alphanumeric())
-        .filter(|word| word.contains(|it: char| it.is_ascii_digit()))
+    text.split(|c: char| !c.is_alphanumeric())
+        .filter(|word| word.contains(|c: char| c.is_ascii_digit()))
 }
 
 /// Returns the short timeline. Of each topic, it has the lines that are nearest to the failure, or
@@ -183,20 +183,20 @@ fn excerpt(run: &Run) -> Vec<String> {
         [of_topic(Some(2)), of_topic(Some(5))]
             .into_iter()
             .flatten()
-            .filter(|at| numbers(&lines[*at].text).any(|it| it == number))
+            .filter(|at| numbers(&lines[*at].text).any(|word| word == number))
             .collect::<Vec<_>>()
     };
     let evidence: BTreeSet<_> = numbers(run.error.as_deref().unwrap_or_default())
         .take(NUMBERS_MAX)
         .map(mentions)
-        .filter(|it| it.len() < LINES_MAX[2])
+        .filter(|places| places.len() < LINES_MAX[2])
         .flatten()
         .collect();
     for (topic, count) in LINES_MAX.into_iter().enumerate() {
         let own = of_topic(Some(topic));
         let anchors: Vec<_> = faults
             .iter()
-            .map(|at| own.partition_point(|it| it < at))
+            .map(|at| own.partition_point(|own_at| own_at < at))
             .collect();
         // The consequences of a fault, and the events before the failure, count twice as much as
         // the events before a fault.
@@ -218,7 +218,7 @@ fn excerpt(run: &Run) -> Vec<String> {
             ranks.sort_by_cached_key(|rank| {
                 let wording = lines[own[*rank]]
                     .text
-                    .replace(|it: char| it.is_ascii_digit(), "");
+                    .replace(|c: char| c.is_ascii_digit(), "");
                 *seen
                     .entry(wording)
                     .and_modify(|count| *count += 1)

@@ -80,7 +80,7 @@ impl HostList {
     pub(super) fn number(&self, name: &str) -> Option<u32> {
         (1..)
             .zip(&self.names)
-            .find_map(|(number, it)| (it == name).then_some(number))
+            .find_map(|(number, known)| (known == name).then_some(number))
     }
 
     /// Returns true for a client, a database or another host without a node.
@@ -184,7 +184,7 @@ impl Fault {
             FaultKind::Upgrade => self.upgrade_steps(hosts).map(|(_, gap, _)| gap).collect(),
             _ => Vec::new(),
         };
-        let inner = parts.into_iter().flat_map(|it| [it.start, it.end]);
+        let inner = parts.into_iter().flat_map(|part| [part.start, part.end]);
         inner
             .chain([start, self.middle(), end])
             .filter(|at| *at <= end)
@@ -215,7 +215,7 @@ impl Fault {
         let Some(turn) = kept.checked_sub(place).filter(|turn| *turn > 0) else {
             return std::iter::once(start..middle).collect();
         };
-        let [turn, turns] = [turn, kept + 1].map(|it| u32::try_from(it).expect("few hosts"));
+        let [turn, turns] = [turn, kept + 1].map(|count| u32::try_from(count).expect("few hosts"));
         let step = middle.saturating_sub(start) / turns;
         let restart = |at: Duration| at + step * turn..at + step * turn + step / 20;
         vec![restart(start), restart(middle)]
@@ -239,7 +239,7 @@ pub(super) fn replace(faults: &mut [Fault], fault: &Fault) {
 
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [from, to] = [self.time.start, self.time.end].map(|it| it.as_secs_f32());
+        let [from, to] = [self.time.start, self.time.end].map(|time| time.as_secs_f32());
         write!(f, "{from:6.3} s to {to:6.3} s  {}", self.describe())?;
         self.aim.as_ref().map_or(Ok(()), |aim| write!(f, ", {aim}"))
     }

@@ -92,17 +92,17 @@ pub(super) fn film(run: &Run) -> Film {
     let faults = run
         .faults
         .iter()
-        .flat_map(|it| [it.time.start, it.time.end]);
+        .flat_map(|fault| [fault.time.start, fault.time.end]);
     Film::new("The cluster", changes.chain(faults), run.time, scene_at)
 }
 
 /// Adds the broken paths and the pauses of a moment.
 fn add_faults(scene: &mut Scene, run: &Run, at: Duration) {
     // A fault knows a host by its position among all hosts, counted from 1.
-    let number = |machine: &Machine| (1..).zip(&run.hosts).find(|it| *it.1 == machine.name);
+    let number = |machine: &Machine| (1..).zip(&run.hosts).find(|host| *host.1 == machine.name);
     let numbers = scene.machines.iter().map(number).enumerate();
     let numbers: Vec<(usize, u32)> = numbers
-        .filter_map(|(index, it)| Some((index, it?.0)))
+        .filter_map(|(index, host)| Some((index, host?.0)))
         .collect();
     for fault in run.faults.iter().filter(|fault| fault.time.contains(&at)) {
         for &(from, sender) in &numbers {
@@ -111,7 +111,10 @@ fn add_faults(scene: &mut Scene, run: &Run, at: Duration) {
             {
                 (scene.machines[from].state, scene.machines[from].view) = ("paused", None);
             }
-            for &(to, _) in numbers.iter().filter(|it| fault.drawn.hits(sender, it.1)) {
+            for &(to, _) in numbers
+                .iter()
+                .filter(|receiver| fault.drawn.hits(sender, receiver.1))
+            {
                 let cause = damage(fault.kind).map(|words| Cause::Other(words.into()));
                 scene
                     .paths

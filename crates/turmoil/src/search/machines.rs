@@ -140,7 +140,9 @@ impl<'a> Machines<'a> {
 
     /// Returns true while a process uses its time to stop.
     pub(super) fn is_stopping(&self) -> bool {
-        self.power.iter().any(|it| matches!(it, Power::Stopping(_)))
+        self.power
+            .iter()
+            .any(|power| matches!(power, Power::Stopping(_)))
     }
 
     /// Makes the changes that are due.
@@ -159,7 +161,8 @@ impl<'a> Machines<'a> {
         while let Some(at) = self.changes.first().copied().filter(|at| *at <= now) {
             self.changes.pop_first();
             // A change of peers takes as long as the cluster needs.
-            let is_over = |it: &&Fault| it.time.end == at && !K::PEER_CHANGES.contains(&it.kind);
+            let is_over =
+                |fault: &&Fault| fault.time.end == at && !K::PEER_CHANGES.contains(&fault.kind);
             for fault in self.faults.iter().filter(is_over) {
                 note("", Event::Fault(format!("OVER: {}", fault.describe())));
             }
@@ -172,7 +175,7 @@ impl<'a> Machines<'a> {
             let active: Vec<_> = self
                 .faults
                 .iter()
-                .filter(|it| it.time.contains(&at))
+                .filter(|fault| fault.time.contains(&at))
                 .collect();
             self.network.set_faults(self.list, at, &active, |host| {
                 self.power.get(host as usize - 1) == Some(&Power::Off)
@@ -184,7 +187,7 @@ impl<'a> Machines<'a> {
     /// Takes the operator's next step, if that step is due.
     fn follow_operator(&mut self, sim: &mut Sim<'_>) {
         let now = sim.elapsed();
-        let step = recorder::with(|it| it.operator.take_step(now)).flatten();
+        let step = recorder::with(|recorder| recorder.operator.take_step(now)).flatten();
         let Some((name, step @ (Step::SwitchOff | Step::SetUp(..)))) = step else {
             return;
         };
@@ -201,29 +204,31 @@ impl<'a> Machines<'a> {
 
     /// Returns the faults that are active at this time.
     fn active_faults(&self, at: Duration) -> impl Iterator<Item = &Fault> {
-        self.faults.iter().filter(move |it| it.time.contains(&at))
+        self.faults
+            .iter()
+            .filter(move |fault| fault.time.contains(&at))
     }
 
     /// Returns true if the host `name` has a fault of one of these kinds at this time.
     fn has_fault(&self, at: Duration, name: &str, kinds: &[K]) -> bool {
         self.active_faults(at)
-            .any(|it| it.hosts[0] == name && kinds.contains(&it.kind))
+            .any(|fault| fault.hosts[0] == name && kinds.contains(&fault.kind))
     }
 
     /// Returns the state in which the faults that are active at `at` keep the machine with the
     /// index `place`.
     fn wanted_power(&self, at: Duration, place: usize) -> Power {
         let (name, nodes) = (&self.list.names[place], self.list.nodes);
-        let switches_off = |it: &Fault| match it.kind {
+        let switches_off = |fault: &Fault| match fault.kind {
             K::Blackout => true,
             K::Resize => {
                 place < nodes
-                    && it
+                    && fault
                         .restarts(place, nodes)
                         .iter()
                         .any(|off| off.contains(&at))
             }
-            K::Twin => it.hosts[0] == *name && at < it.middle(),
+            K::Twin => fault.hosts[0] == *name && at < fault.middle(),
             _ => false,
         };
         if at < self.fenced_until[place]
@@ -251,7 +256,7 @@ impl<'a> Machines<'a> {
         let steps = self
             .faults
             .iter()
-            .find(|it| it.kind == K::Upgrade)?
+            .find(|fault| fault.kind == K::Upgrade)?
             .upgrade_steps(self.list.nodes);
         let (_, gap, is_upgraded) = steps
             .filter(|(node, gap, _)| *node == place && gap.start <= at)
@@ -267,7 +272,7 @@ impl<'a> Machines<'a> {
             // The next process only starts when this process has ended.
             (Power::Stopping(_), Power::Stopping(_) | Power::Running) => {}
             (Power::Running, stopping @ Power::Stopping(_)) if handles_signal => {
-                conditions.send_modify(|it| it.process.has_signal = true);
+                conditions.send_modify(|conditions| conditions.process.has_signal = true);
                 self.power[place] = stopping;
             }
             (_, Power::Stopping(_)) => self.switch(sim, place, Power::Idle),
@@ -299,8 +304,9 @@ impl<'a> Machines<'a> {
         if from == Power::Off || to == Power::Off {
             note(name, Event::Power(from == Power::Off));
         }
-        hosts.system(name).conditions.send_modify(|it| {
-            (it.is_idle, it.is_upgraded) = (to == Power::Idle, upgrade == Some(true));
+        hosts.system(name).conditions.send_modify(|conditions| {
+            (conditions.is_idle, conditions.is_upgraded) =
+                (to == Power::Idle, upgrade == Some(true));
         });
         match (from, to) {
             (Power::Off, _) => sim.bounce(name),
@@ -319,7 +325,7 @@ impl<'a> Machines<'a> {
         let Some(fault) = self
             .faults
             .iter()
-            .find(|it| EXCHANGES.contains(&it.kind))
+            .find(|fault| EXCHANGES.contains(&fault.kind))
             .cloned()
         else {
             return;
@@ -340,7 +346,7 @@ impl<'a> Machines<'a> {
             let address = sim.lookup(if at == start { &spare } else { name });
             for other in self.list.names[..self.list.machines]
                 .iter()
-                .filter(|it| *it != name)
+                .filter(|other| *other != name)
             {
                 hosts.system(other).set_alias(name, address);
             }
@@ -355,7 +361,7 @@ impl<'a> Machines<'a> {
                 hosts
                     .system(&spare)
                     .conditions
-                    .send_modify(|it| it.is_upgraded = is_upgraded);
+                    .send_modify(|conditions| conditions.is_upgraded = is_upgraded);
                 may_boot_spare.set(true);
                 sim.bounce(spare);
             } else {
@@ -381,7 +387,7 @@ impl<'a> Machines<'a> {
 
     fn change_roster(&self, at: Duration) {
         let nodes = self.list.nodes;
-        if let Some(resize) = self.active_faults(at).find(|it| it.kind == K::Resize) {
+        if let Some(resize) = self.active_faults(at).find(|fault| fault.kind == K::Resize) {
             let listed = if at < resize.middle() {
                 Fault::kept_hosts(nodes)
             } else {
@@ -401,21 +407,21 @@ impl<'a> Machines<'a> {
             let lengths = self
                 .faults
                 .iter()
-                .filter(|it| it.hosts[0] == *name && it.time.contains(&at))
-                .filter_map(|it| match it.kind {
+                .filter(|fault| fault.hosts[0] == *name && fault.time.contains(&at))
+                .filter_map(|fault| match fault.kind {
                     K::Pause | K::Stall => Some(
                         schedule
-                            .latest_end_of_pause(name, it.time.end)
+                            .latest_end_of_pause(name, fault.time.end)
                             .saturating_sub(at),
                     ),
-                    _ => it.is_starving(at).then_some(BUSY_WAIT),
+                    _ => fault.is_starving(at).then_some(BUSY_WAIT),
                 });
             system.set_pause(lengths.max().map(|length_max| Pause { length_max, tick }));
-            system.conditions.send_modify(|it| {
-                it.rate = self.has_fault(at, name, &[K::NarrowLink]).then_some(NARROW);
-                it.filters_pings = self.has_fault(at, name, &[K::FilteredPings]);
-                it.is_started_twice = self.has_fault(at, name, &[K::SecondProcess]);
-                it.unreachable = self.network.unreachable_from(sim.lookup(&**name));
+            system.conditions.send_modify(|conditions| {
+                conditions.rate = self.has_fault(at, name, &[K::NarrowLink]).then_some(NARROW);
+                conditions.filters_pings = self.has_fault(at, name, &[K::FilteredPings]);
+                conditions.is_started_twice = self.has_fault(at, name, &[K::SecondProcess]);
+                conditions.unreachable = self.network.unreachable_from(sim.lookup(&**name));
             });
         }
     }
@@ -426,7 +432,7 @@ impl<'a> Machines<'a> {
             let disk = self.inventory.hosts.disk(name);
             for fault in self
                 .active_faults(at)
-                .filter(|it| it.time.start == at && it.hosts[0] == *name)
+                .filter(|fault| fault.time.start == at && fault.hosts[0] == *name)
             {
                 match fault.kind {
                     K::FlippedBit => disk.flip_bit(fault.drawn.seed),

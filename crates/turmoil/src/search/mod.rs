@@ -234,7 +234,7 @@ impl Search {
             .required
             .iter()
             .copied()
-            .filter(|it| !summary.reached.contains_key(*it))
+            .filter(|point| !summary.reached.contains_key(*point))
             .collect();
         // A condition may be too rare for fewer seeds than the test has asked for.
         let is_complete = summary.seeds as u64 >= self.seeds.end - self.seeds.start;
@@ -300,7 +300,9 @@ fn run_seeds(
                 summary.repeated += 1;
                 summary.difference = summary.difference.take().or_else(|| run.difference(again));
             }
-            let run = again.filter(|it| it.error.is_some()).unwrap_or(run);
+            let run = again
+                .filter(|repeated| repeated.error.is_some())
+                .unwrap_or(run);
             summary.add(&run);
             let resources = run.work.resources.required();
             for (name, _) in resources.filter(|(_, resource)| resource.last_host.is_none()) {
@@ -323,7 +325,10 @@ fn run_seeds(
                 (None, Some(_)) => idle,
                 (None, None) => continue,
             };
-            *lowest = lowest.take().filter(|it| it.seed < run.seed).or(Some(run));
+            *lowest = lowest
+                .take()
+                .filter(|known| known.seed < run.seed)
+                .or(Some(run));
         }
     };
     thread::scope(|scope| {

@@ -85,7 +85,7 @@ impl Link {
     /// Brings `held` in line with turmoil's packets. Returns the index of the first new packet.
     fn update(&mut self, packets: LinkIter<'_>, now: Duration, latency: Duration) -> usize {
         let (mut count, mut known) = (0, self.held.len());
-        for packet in packets.map(|it| identify(&it)) {
+        for packet in packets.map(|sent| identify(&sent)) {
             // Packets are missing if the test has cut or released the link by hand.
             while count < known && self.held[count].packet != packet {
                 self.held.remove(count);
@@ -162,16 +162,16 @@ impl Link {
 
     /// Releases the packets that have arrived by `now`.
     fn release(&mut self, mut packets: LinkIter<'_>, now: Duration, reorders_connections: bool) {
-        let has_arrived = |it: &Held| {
-            matches!(it.progress, Progress::Arrives(at) if at <= now) && !self.paths[0].is_stalled
+        let has_arrived = |held: &Held| {
+            matches!(held.progress, Progress::Arrives(at) if at <= now) && !self.paths[0].is_stalled
         };
         // tokio drops the tasks of a killed process in an order that differs between runs. So their
         // packets arrive one by one, sorted.
         let next_from_kill = self
             .held
             .iter()
-            .filter(|it| it.is_from_kill && has_arrived(it))
-            .map(|it| it.packet)
+            .filter(|held| held.is_from_kill && has_arrived(held))
+            .map(|held| held.packet)
             .min();
         // The hosts that have earlier data under way.
         let mut delayed_senders = BTreeSet::new();
@@ -226,7 +226,7 @@ impl Network {
         reorders_connections: bool,
     ) -> Self {
         Self {
-            addresses: hosts.names.iter().map(|it| sim.lookup(&**it)).collect(),
+            addresses: hosts.names.iter().map(|name| sim.lookup(&**name)).collect(),
             links: BTreeMap::new(),
             latency,
             reorders_connections,
@@ -281,7 +281,7 @@ impl Network {
         let is_cut = |to: &IpAddr| {
             self.links
                 .get(&ordered(sender, *to))
-                .is_some_and(|it| it.paths[usize::from(sender > *to)].is_cut)
+                .is_some_and(|link| link.paths[usize::from(sender > *to)].is_cut)
         };
         self.addresses.iter().copied().filter(is_cut).collect()
     }
@@ -307,7 +307,7 @@ impl Network {
         end: impl FnOnce(&mut Sim<'a>),
     ) {
         let (own, now, latency) = (sim.lookup(host), sim.elapsed(), self.latency);
-        for &other in self.addresses.iter().filter(|it| **it != own) {
+        for &other in self.addresses.iter().filter(|address| **address != own) {
             self.links.entry(ordered(own, other)).or_default();
             sim.hold(own, other);
         }
@@ -319,7 +319,7 @@ impl Network {
                 .held
                 .iter_mut()
                 .enumerate()
-                .filter(|(_, it)| it.packet.from.ip() == own)
+                .filter(|(_, held)| held.packet.from.ip() == own)
             {
                 let awaits_retransmission =
                     matches!(held.progress, Progress::Leaves(at) if at > now);
@@ -347,7 +347,8 @@ impl Network {
             link.transmit(now, latency.saturating_sub(tick), seed);
         });
         self.links.retain(|&(one, other), link| {
-            if !link.held.is_empty() && link.held.iter().all(|it| it.progress == Progress::Lost) {
+            if !link.held.is_empty() && link.held.iter().all(|held| held.progress == Progress::Lost)
+            {
                 // This is the only way to drop turmoil's packets, and it drops all of them.
                 sim.partition(one, other);
                 link.held.clear();

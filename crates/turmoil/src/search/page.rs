@@ -39,14 +39,14 @@ pub(super) fn write(test: &str, run: &Run, report: &str) -> io::Result<PathBuf> 
     let program = env::current_exe()?;
     let target = program
         .ancestors()
-        .find(|it| it.join("CACHEDIR.TAG").exists() || it.ends_with("target"));
+        .find(|directory| directory.join("CACHEDIR.TAG").exists() || directory.ends_with("target"));
     let directory = target
         .or(program.parent())
         .unwrap_or(&program)
         .join("ringwright");
     let path = directory.join(format!(
         "{}-{}.html",
-        test.replace(|it: char| !it.is_alphanumeric(), "_"),
+        test.replace(|c: char| !c.is_alphanumeric(), "_"),
         run.seed
     ));
     let mut page = String::from(include_str!("page.html"));

@@ -70,9 +70,11 @@ impl Run {
                 .lines()
                 .next()
                 .unwrap_or_default()
-                .split(|it: char| it.is_whitespace() || it == ',');
+                .split(|c: char| c.is_whitespace() || c == ',');
             words
-                .filter(|it| it.contains(".rs:") || !it.contains(|it: char| it.is_ascii_digit()))
+                .filter(|word| {
+                    word.contains(".rs:") || !word.contains(|c: char| c.is_ascii_digit())
+                })
                 .collect()
         };
         self.error.as_deref().map(words) == other.error.as_deref().map(words)
@@ -82,17 +84,17 @@ impl Run {
     pub(super) fn difference(&self, again: &Self) -> Option<String> {
         let first = |is_wanted: fn(&&Entry) -> bool| {
             let [mut ours, mut theirs] =
-                [self, again].map(|it| it.timeline.iter().filter(is_wanted));
+                [self, again].map(|run| run.timeline.iter().filter(is_wanted));
             let pairs = std::iter::repeat_with(|| [ours.next(), theirs.next()]);
             let pair = pairs
-                .take_while(|it| *it != [None; 2])
-                .find(|it| it[0] != it[1])?;
-            Some(pair.map(|it| it.map_or("nothing more".into(), Entry::to_string)))
+                .take_while(|pair| *pair != [None; 2])
+                .find(|pair| pair[0] != pair[1])?;
+            Some(pair.map(|entry| entry.map_or("nothing more".into(), Entry::to_string)))
         };
-        let results = [self, again].map(|it| it.error.clone().unwrap_or_else(|| "passes".into()));
+        let results = [self, again].map(|run| run.error.clone().unwrap_or_else(|| "passes".into()));
         let (any, readable) = (
             first(|_| true),
-            first(|it| !matches!(it.event, Event::Datagrams(_))),
+            first(|entry| !matches!(entry.event, Event::Datagrams(_))),
         );
         let pair = any
             .clone()
@@ -106,11 +108,11 @@ impl Run {
             ),
             show(pair),
         ];
-        if let Some(pair) = readable.filter(|it| Some(it) != any.as_ref()) {
+        if let Some(pair) = readable.filter(|pair| Some(pair) != any.as_ref()) {
             lines.extend(["and later:".into(), show(pair)]);
         }
         lines.push("likely causes:".into());
-        lines.extend(likely_causes().map(|it| format!("  * {it}")));
+        lines.extend(likely_causes().map(|cause| format!("  * {cause}")));
         Some(lines.join("\n"))
     }
 }
@@ -176,7 +178,7 @@ impl<'a> Runner<'a> {
             command: seeds::test_command(),
             foreign: BTreeMap::new(),
         };
-        if FOREIGN.iter().any(|it| kinds.contains(it)) {
+        if FOREIGN.iter().any(|kind| kinds.contains(kind)) {
             runner.foreign = runner.disks_of_other_cluster(u64::MAX);
         }
         runner

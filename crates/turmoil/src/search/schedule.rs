@@ -181,11 +181,11 @@ impl Schedule {
         if rng.chance(SPARING_PERMILLE)
             && is_founded
             && nodes > 2
-            && kinds.iter().all(|it| it.hits_one_host())
+            && kinds.iter().all(|kind| kind.hits_one_host())
         {
             generator.victims = minority(rng, nodes);
-            let spared = (1..=nodes).filter(|it| !generator.victims.contains(it));
-            schedule.spared = spared.map(|it| hosts.name(it).clone()).collect();
+            let spared = (1..=nodes).filter(|number| !generator.victims.contains(number));
+            schedule.spared = spared.map(|number| hosts.name(number).clone()).collect();
         }
         let count = rng.range(1, FAULTS_MAX);
         for (number, drawn) in generator.overlapping(rng, count).into_iter().enumerate() {
@@ -206,7 +206,11 @@ impl Schedule {
                 };
                 for drawn in generator.overlapping(rng, 1) {
                     let last = schedule.pending.last();
-                    schedule.add(last.map_or(0, |it| it.fault.number + 1), drawn, true);
+                    schedule.add(
+                        last.map_or(0, |pending| pending.fault.number + 1),
+                        drawn,
+                        true,
+                    );
                 }
             }
         }
@@ -268,7 +272,7 @@ impl Schedule {
             let limit = Duration::from_millis(*rng.pick(&RETURN_DELAYS));
             end_after_failover = Some(rng.duration(limit));
         }
-        let names = [drawn.host, drawn.other].map(|it| hosts.name(it).clone());
+        let names = [drawn.host, drawn.other].map(|number| hosts.name(number).clone());
         let mut fault = Fault {
             number,
             kind,
@@ -293,7 +297,7 @@ impl Schedule {
     pub(super) fn apply(&mut self, variant: &Variant) {
         let Some(kept) = &variant.faults else { return };
         self.pending
-            .retain(|it| kept.contains_key(&it.fault.number));
+            .retain(|pending| kept.contains_key(&pending.fault.number));
         for Pending { fault, .. } in &mut self.pending {
             if let Some(length) = kept[&fault.number]
                 && fault.fixed_length(self.hosts.nodes).is_none()
@@ -304,7 +308,7 @@ impl Schedule {
     }
 
     pub(super) fn pending(&self) -> impl Iterator<Item = &Fault> {
-        self.pending.iter().map(|it| &it.fault)
+        self.pending.iter().map(|pending| &pending.fault)
     }
 
     /// Returns how long the pending faults can prolong a host's pause that would end at `end`.
@@ -312,7 +316,7 @@ impl Schedule {
         for Pending { fault, stage, .. } in self
             .pending
             .iter()
-            .filter(|it| matches!(it.fault.kind, K::Pause | K::Stall))
+            .filter(|pending| matches!(pending.fault.kind, K::Pause | K::Stall))
         {
             // A paused host has no triggers, but it may be an owner when a fault gives up its
             // trigger.
@@ -343,15 +347,15 @@ impl Schedule {
                 self.on_trigger(now, &trigger, victim, is_rare && !is_first);
             }
         }
-        if !is_first && !has_triggers && self.pending().all(|it| now < it.time.start) {
+        if !is_first && !has_triggers && self.pending().all(|fault| now < fault.time.start) {
             return Vec::new();
         }
         for index in 0..self.pending.len() {
             self.aim(index, now, recorder);
         }
         self.publish_aims(tick, recorder);
-        let due = self.pending.extract_if(.., |it| {
-            it.stage == Stage::Fixed && it.fault.time.start <= now
+        let due = self.pending.extract_if(.., |pending| {
+            pending.stage == Stage::Fixed && pending.fault.time.start <= now
         });
         due.map(
             |Pending {
@@ -400,15 +404,16 @@ impl Schedule {
         } else {
             self.hosts.nodes
         };
-        (number as usize <= reach && !self.spared.iter().any(|it| it == host)).then_some(number)
+        (number as usize <= reach && !self.spared.iter().any(|spared| spared == host))
+            .then_some(number)
     }
 
     /// Tells the recorder at which fault points the program has to wait.
     fn publish_aims(&self, tick: Duration, recorder: &mut Recorder) {
         let is_awaited = |trigger: &Trigger| {
-            self.pending
-                .iter()
-                .any(|it| matches!(&it.stage, Stage::Armed(awaited, _) if awaited == trigger))
+            self.pending.iter().any(
+                |pending| matches!(&pending.stage, Stage::Armed(awaited, _) if awaited == trigger),
+            )
         };
         let known = self.known.iter().flatten();
         recorder.ignored_points = known
@@ -418,7 +423,7 @@ impl Schedule {
         recorder.aiming_tick = self
             .pending
             .iter()
-            .any(|it| it.stage != Stage::Fixed)
+            .any(|pending| pending.stage != Stage::Fixed)
             .then_some(tick);
     }
 
@@ -498,8 +503,8 @@ impl Schedule {
 fn choose_trigger(rng: &mut Rng, known: &BTreeSet<Trigger>, has_owners: bool) -> Option<Stage> {
     let (points, others): (Vec<_>, Vec<_>) = known
         .iter()
-        .filter(|it| **it != Trigger::Failover)
-        .partition(|it| matches!(it, Trigger::Point(_)));
+        .filter(|trigger| **trigger != Trigger::Failover)
+        .partition(|trigger| matches!(trigger, Trigger::Point(_)));
     let (calls, others): (Vec<_>, Vec<_>) = others
         .into_iter()
         .partition(|trigger| matches!(trigger, Trigger::Call(..)));
@@ -534,7 +539,7 @@ impl Pending {
             fault.drawn.other = fault.drawn.host;
         }
         fault.drawn.host = victim;
-        fault.hosts = [victim, fault.drawn.other].map(|it| hosts.name(it).clone());
+        fault.hosts = [victim, fault.drawn.other].map(|number| hosts.name(number).clone());
         (fault.time, fault.aim, self.stage) = (at..at + fault.length(), Some(aim), Stage::Fixed);
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn shrink(runner: &Runner<'_>, run: Run) -> Run {
         .faults
         .clone()
         .iter()
-        .filter(|it| it.fixed_length(1).is_none())
+        .filter(|fault| fault.fixed_length(1).is_none())
     {
         shrinker.shorten(fault.number, fault.length());
     }
@@ -62,7 +62,7 @@ impl Shrinker<'_> {
             faults: Some(
                 faults
                     .iter()
-                    .map(|it| (it.number, length(it.number)))
+                    .map(|fault| (fault.number, length(fault.number)))
                     .collect(),
             ),
             ..variant.clone()

@@ -19,7 +19,7 @@ pub(super) fn identify(sent: &SentRef<'_>) -> Packet {
                 .filter(|_| to.port() == tunnel::PORT);
             (
                 PacketKind::Datagram,
-                end.map_or(0, |it| u64::from_le_bytes(*it)),
+                end.map_or(0, |bytes| u64::from_le_bytes(*bytes)),
                 datagram.0.len(),
             )
         }
@@ -56,7 +56,7 @@ impl Traffic {
     pub(super) fn record(&mut self, sim: &Sim<'_>, recorder: &mut Recorder) {
         let mut now = Self::default();
         sim.links(|links| {
-            for packet in links.flatten().map(|it| identify(&it)) {
+            for packet in links.flatten().map(|sent| identify(&sent)) {
                 if packet.kind == PacketKind::Datagram {
                     now.datagrams = now.datagrams.wrapping_add(digest(&packet));
                 } else {
@@ -69,7 +69,7 @@ impl Traffic {
             let mut new: Vec<_> = now
                 .segments
                 .iter()
-                .filter(|it| self.segments.binary_search(it).is_err())
+                .filter(|segment| self.segments.binary_search(segment).is_err())
                 .collect();
             new.sort_unstable();
             for &segment in new {

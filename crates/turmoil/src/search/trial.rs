@@ -169,7 +169,7 @@ impl Trial {
         }
         let weighted: Vec<_> = kinds
             .iter()
-            .chain(FAVOURED.iter().filter(|it| kinds.contains(it)))
+            .chain(FAVOURED.iter().filter(|kind| kinds.contains(kind)))
             .copied()
             .collect();
         let allowed_kinds = kinds.to_vec();
@@ -270,7 +270,7 @@ impl Trial {
             sync_time,
             ..
         } = &self.inventory;
-        if self.kinds.iter().any(|it| SPARE.contains(it)) {
+        if self.kinds.iter().any(|kind| SPARE.contains(kind)) {
             let (software, may_boot, spare) =
                 (software.clone(), may_boot_spare.clone(), spare_name(name));
             hosts.add_boxed(
@@ -306,7 +306,7 @@ impl Trial {
     /// Lets the resource with this name stay stopped: it needn't start in any seed, nor run again
     /// after the faults. It still must not run on two nodes. Call this before [`Trial::run`].
     pub fn allow_stopped(&mut self, resource: &str) {
-        with_recorder(|it| it.work.resources.optional.insert(resource.into()));
+        with_recorder(|recorder| recorder.work.resources.optional.insert(resource.into()));
     }
 
     /// Returns the list of members. A program only has to read it if it is tested with
@@ -358,13 +358,13 @@ impl Trial {
             .warm_up(sim)
             .and_then(|is_founded| self.run_faults(sim, is_founded));
         power::disconnect_all();
-        with_recorder(|it| (it.is_between_steps, it.aiming_tick) = (false, None));
+        with_recorder(|recorder| (recorder.is_between_steps, recorder.aiming_tick) = (false, None));
         let list = self.list_hosts(sim);
         self.all_names = list.names[..list.regular].to_vec();
         if result.is_err() {
             self.running = list.names[list.machines..list.regular]
                 .iter()
-                .filter(|it| sim.is_host_running(it.as_str()))
+                .filter(|name| sim.is_host_running(name.as_str()))
                 .cloned()
                 .collect();
         }
@@ -374,18 +374,18 @@ impl Trial {
     /// Takes one step. Returns true if all clients have ended.
     fn step(&mut self, sim: &mut Sim<'_>) -> turmoil::Result<bool> {
         let before = sim.elapsed();
-        with_recorder(|it| it.is_between_steps = false);
+        with_recorder(|recorder| recorder.is_between_steps = false);
         let result = sim.step();
         self.tick = sim.elapsed().saturating_sub(before);
-        with_recorder(|it| {
-            it.is_between_steps = true;
-            it.check_resources();
-            if let Some((_, text)) = &it.failure {
+        with_recorder(|recorder| {
+            recorder.is_between_steps = true;
+            recorder.check_resources();
+            if let Some((_, text)) = &recorder.failure {
                 return Err(text.clone().into());
             }
             let is_finished = result?;
-            it.set_time(sim.elapsed());
-            self.traffic.record(sim, it);
+            recorder.set_time(sim.elapsed());
+            self.traffic.record(sim, recorder);
             Ok(is_finished)
         })
     }
@@ -394,7 +394,10 @@ impl Trial {
     fn warm_up(&mut self, sim: &mut Sim<'_>) -> turmoil::Result<bool> {
         // Operators and damage need a cluster that exists.
         let is_early = self.rng.chance(EARLY_PERMILLE)
-            && self.kinds.iter().all(|it| FaultKind::USUAL.contains(it));
+            && self
+                .kinds
+                .iter()
+                .all(|kind| FaultKind::USUAL.contains(kind));
         let (start, mut serves_since) = (sim.elapsed(), sim.elapsed());
         loop {
             self.step(sim)?;
@@ -431,9 +434,9 @@ impl Trial {
         });
         schedule.apply(&self.variant);
         self.spared.clone_from(&schedule.spared);
-        self.lacks_foreign_disk = schedule
-            .pending()
-            .any(|it| FOREIGN.contains(&it.kind) && !inventory.foreign.contains_key(&it.hosts[0]));
+        self.lacks_foreign_disk = schedule.pending().any(|fault| {
+            FOREIGN.contains(&fault.kind) && !inventory.foreign.contains_key(&fault.hosts[0])
+        });
         if self.lacks_foreign_disk {
             return Err("the run that makes another cluster's disks has had other hosts".into());
         }
@@ -477,18 +480,21 @@ impl Trial {
 
     /// Passes the faults that begin now, or whose ends have become known, to the machines.
     fn pass_faults(&mut self, now: Duration, schedule: &mut Schedule, machines: &mut Machines<'_>) {
-        for fault in with_recorder(|it| schedule.take_shortened(now, it)) {
+        for fault in with_recorder(|recorder| schedule.take_shortened(now, recorder)) {
             replace(&mut self.faults, &fault);
             machines.shorten(&fault);
         }
-        for mut fault in with_recorder(|it| schedule.take_due(now, self.tick, it)) {
-            with_recorder(|it| {
-                it.has_faults = true;
+        for mut fault in with_recorder(|recorder| schedule.take_due(now, self.tick, recorder)) {
+            with_recorder(|recorder| {
+                recorder.has_faults = true;
                 let details = (fault.length(), Rng::new(fault.drawn.seed));
                 if FaultKind::PEER_CHANGES.contains(&fault.kind)
-                    && let Err(why) = it.operator.plan(fault.kind, &mut fault.hosts[0], details)
+                    && let Err(why) =
+                        recorder
+                            .operator
+                            .plan(fault.kind, &mut fault.hosts[0], details)
                 {
-                    it.fail(why);
+                    recorder.fail(why);
                 }
             });
             self.faults.push(fault.clone());
@@ -498,20 +504,21 @@ impl Trial {
 
     /// Sorts all of the simulation's hosts by their roles.
     fn list_hosts(&self, sim: &Sim<'_>) -> HostList {
-        let started = with_recorder(|it| it.work.nodes.clone());
+        let started = with_recorder(|recorder| recorder.work.nodes.clone());
         // A test without any node is about the hosts that it has given us.
         let is_node = |name: &String| started.is_empty() || started.contains(&**name);
         let (mut names, others): (Vec<_>, Vec<_>) = self.names.iter().cloned().partition(is_node);
         let nodes = names.len();
         names.extend(others);
         let mut addresses = std::collections::BTreeSet::new();
-        sim.links(|links| addresses.extend(links.flat_map(|it| <[_; 2]>::from(it.pair()))));
-        let rest = addresses
-            .into_iter()
-            .map(|it| sim.reverse_lookup(it).unwrap_or_else(|| it.to_string()));
-        let is_spare = |name: &String| self.names.iter().any(|it| spare_name(it) == *name);
+        sim.links(|links| addresses.extend(links.flat_map(|link| <[_; 2]>::from(link.pair()))));
+        let rest = addresses.into_iter().map(|address| {
+            sim.reverse_lookup(address)
+                .unwrap_or_else(|| address.to_string())
+        });
+        let is_spare = |name: &String| self.names.iter().any(|host| spare_name(host) == *name);
         let (spares, outside): (Vec<_>, Vec<_>) = rest
-            .filter(|it| !self.names.contains(it))
+            .filter(|name| !self.names.contains(name))
             .partition(is_spare);
         let regular = names.len() + outside.len();
         HostList {

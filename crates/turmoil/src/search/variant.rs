@@ -44,7 +44,7 @@ impl Variant {
     pub(super) fn parse(text: &str) -> Option<Self> {
         let (mut faults, mut simplifications) = (BTreeMap::new(), BTreeSet::new());
         for part in text.split_terminator(',') {
-            if let Some(name) = SIMPLIFICATIONS.iter().find(|it| **it == part) {
+            if let Some(name) = SIMPLIFICATIONS.iter().find(|known| **known == part) {
                 simplifications.insert(*name);
             } else if let Some((number, length)) = part.split_once(':') {
                 let length = Duration::from_millis(length.strip_suffix("ms")?.parse().ok()?);
@@ -71,7 +71,7 @@ impl fmt::Display for Variant {
                 None => number.to_string(),
             });
         let parts: Vec<_> = faults
-            .chain(self.simplifications.iter().map(|&it| it.into()))
+            .chain(self.simplifications.iter().map(|&name| name.into()))
             .collect();
         f.write_str(&parts.join(","))
     }
@@ -102,7 +102,7 @@ impl Environment {
 
     pub(super) fn simplified(mut self, variant: &Variant) -> Self {
         let [network, disks, clocks, switch] =
-            SIMPLIFICATIONS.map(|it| variant.simplifications.contains(it));
+            SIMPLIFICATIONS.map(|name| variant.simplifications.contains(name));
         if network {
             self.latency = self.latency.min(FAST_LATENCY);
         }
@@ -125,7 +125,7 @@ impl Environment {
 
 impl fmt::Display for Environment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [latency, sync] = [self.latency, self.sync_time].map(|it| it.as_millis());
+        let [latency, sync] = [self.latency, self.sync_time].map(|time| time.as_millis());
         let clocks = if self.clock_error == 0 {
             "exact"
         } else {

@@ -51,13 +51,13 @@ impl StateMachine for Jobs {
             }
             Command::Take => {
                 let mut open = self.open.iter_mut();
-                let (id, (job, until, turn)) = open.find(|(_, it)| it.1 <= self.now)?;
+                let (id, (job, until, turn)) = open.find(|(_, job)| job.1 <= self.now)?;
                 (*until, *turn) = (self.now + LEASE, *turn + 1);
                 return Some((*id, *turn, job.clone()));
             }
             // Ignored if another worker has taken the job since.
-            Command::Done(id, turn) if self.open.get(&id).is_some_and(|it| it.2 == turn) => {
-                self.done.extend(self.open.remove(&id).map(|it| it.0));
+            Command::Done(id, turn) if self.open.get(&id).is_some_and(|job| job.2 == turn) => {
+                self.done.extend(self.open.remove(&id).map(|job| job.0));
             }
             Command::Done(..) => {}
         }

@@ -57,7 +57,7 @@ pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response
         path if call
             .headers()
             .get("content-type")
-            .is_none_or(|it| !it.as_bytes().starts_with(b"application/grpc")) =>
+            .is_none_or(|value| !value.as_bytes().starts_with(b"application/grpc")) =>
         {
             page(
                 404,
@@ -65,18 +65,18 @@ pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response
                 format!("kubestore does not support {path}\n"),
             )
         }
-        "Cluster/MemberList" => unary(call, |it| member.members(it)).await,
-        "Maintenance/Alarm" => unary(call, |it| member.alarms(it)).await,
-        "KV/Range" => unary(call, |it| member.range(it)).await,
-        "KV/Put" => unary(call, |it| member.put(it)).await,
-        "KV/DeleteRange" => unary(call, |it| member.delete(it)).await,
-        "KV/Txn" => unary(call, |it| member.txn(it)).await,
-        "KV/Compact" => unary(call, |it| member.compact(it)).await,
-        "Lease/LeaseGrant" => unary(call, |it| member.grant(it)).await,
-        "Lease/LeaseRevoke" => unary(call, |it| member.revoke(it)).await,
-        "Lease/LeaseTimeToLive" => unary(call, |it| member.time_to_live(it)).await,
-        "Lease/LeaseLeases" => unary(call, |it| member.leases(it)).await,
-        "Maintenance/Status" => unary(call, |it| member.status(it)).await,
+        "Cluster/MemberList" => unary(call, |request| member.members(request)).await,
+        "Maintenance/Alarm" => unary(call, |request| member.alarms(request)).await,
+        "KV/Range" => unary(call, |request| member.range(request)).await,
+        "KV/Put" => unary(call, |request| member.put(request)).await,
+        "KV/DeleteRange" => unary(call, |request| member.delete(request)).await,
+        "KV/Txn" => unary(call, |request| member.txn(request)).await,
+        "KV/Compact" => unary(call, |request| member.compact(request)).await,
+        "Lease/LeaseGrant" => unary(call, |request| member.grant(request)).await,
+        "Lease/LeaseRevoke" => unary(call, |request| member.revoke(request)).await,
+        "Lease/LeaseTimeToLive" => unary(call, |request| member.time_to_live(request)).await,
+        "Lease/LeaseLeases" => unary(call, |request| member.leases(request)).await,
+        "Maintenance/Status" => unary(call, |request| member.status(request)).await,
         "Lease/LeaseKeepAlive" => {
             let renew =
                 async |member: Member, mut requests: Streaming<_>, responses: mpsc::Sender<_>| {
@@ -95,7 +95,7 @@ pub async fn route(member: &Member, call: http::Request<Body>) -> http::Response
             let needs_leader = call
                 .headers()
                 .get("hasleader")
-                .is_some_and(|it| it == "true");
+                .is_some_and(|value| value == "true");
             streaming(call, |requests, responses| {
                 watch::Stream::serve(member.clone(), requests, responses, needs_leader)
             })

@@ -125,7 +125,7 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             [] => {
                 return Ok(self
                     .find(range.key, revision)?
-                    .map(|it| it.0)
+                    .map(|found| found.0)
                     .into_iter()
                     .collect());
             }
@@ -147,7 +147,7 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             }
             scanned += 1;
             if scanned > SCANNED_MAX {
-                latest = self.find(key, revision)?.map(|it| it.0);
+                latest = self.find(key, revision)?.map(|found| found.0);
                 entries = self
                     .versions
                     .range((Excluded((key, i64::MAX, u32::MAX)), end))?;
@@ -181,7 +181,7 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
             self.positions(KeyRange::new(&request.key, &request.range_end), revision)?;
         let limit = usize::try_from(request.limit)
             .ok()
-            .filter(|it| *it > 0)
+            .filter(|limit| *limit > 0)
             .unwrap_or(usize::MAX);
         let (modified, created) = (
             (request.min_mod_revision, request.max_mod_revision),
@@ -253,7 +253,7 @@ impl<V: ReadableTable<VersionKey, Option<i64>>, R: ReadableTable<Position, &'sta
                 } else {
                     None
                 };
-                bytes += prev_kv.as_ref().map_or(0, |it| it.value.len());
+                bytes += prev_kv.as_ref().map_or(0, |previous| previous.value.len());
                 let kind = if kv.version == 0 {
                     EventType::Delete
                 } else {

@@ -32,7 +32,7 @@ impl Writer<'_> {
             .transaction
             .open_table(LEASES)?
             .get(id)?
-            .map(|it| it.value()))
+            .map(|stored| stored.value()))
     }
 
     /// Sets a lease's time to live and its deadline; `None` removes the lease.
@@ -148,9 +148,9 @@ impl Writer<'_> {
 
     pub fn list_leases(&self) -> Result<PbLeaseLeasesResponse> {
         let deadlines = self.transaction.open_table(DEADLINES)?;
-        let leases = deadlines.iter()?.map(|it| {
+        let leases = deadlines.iter()?.map(|row| {
             Ok(PbLeaseStatus {
-                id: it?.0.value().1,
+                id: row?.0.value().1,
             })
         });
         Ok(PbLeaseLeasesResponse {
@@ -165,7 +165,7 @@ impl Writer<'_> {
             .transaction
             .open_table(DEADLINES)?
             .first()?
-            .map(|it| it.0.value()))
+            .map(|row| row.0.value()))
     }
 
     /// Revokes some of the leases whose deadlines have passed.

@@ -78,13 +78,13 @@ impl Member {
         let view = if request.serializable
             && self
                 .replica
-                .read_local(|it| it.revision() > 1)
+                .read_local(|store| store.revision() > 1)
                 .await
                 .map_err(unavailable)?
         {
-            self.replica.read_local(|it| it.view()).await
+            self.replica.read_local(|store| store.view()).await
         } else {
-            self.replica.read(|it| it.view()).await
+            self.replica.read(|store| store.view()).await
         };
         let view = view.map_err(unavailable)??;
         let header = self.header(view.revision);
@@ -178,8 +178,8 @@ impl Member {
                 .present
                 .get(id)
                 .iter()
-                .filter(|it| !it.is_empty())
-                .map(|it| String::from_utf8_lossy(it).into())
+                .filter(|url| !url.is_empty())
+                .map(|url| String::from_utf8_lossy(url).into())
                 .collect(),
             is_learner: !all.voters.contains(id),
         };
@@ -220,7 +220,7 @@ impl Member {
         let status = self.replica.status().await.map_err(unavailable)?;
         let (revision, size) = self
             .replica
-            .read_local(|it| (it.revision(), it.size()))
+            .read_local(|store| (store.revision(), store.size()))
             .await
             .map_err(unavailable)?;
         Ok(PbStatusResponse {

@@ -121,8 +121,8 @@ impl Shared {
             compacted,
             ..
         } = self.counters;
-        self.open = Some(Open::try_new(transaction, |it| {
-            Writer::new(it, revision, compacted)
+        self.open = Some(Open::try_new(transaction, |transaction| {
+            Writer::new(transaction, revision, compacted)
         })?);
         Ok(())
     }
@@ -200,7 +200,7 @@ impl Store {
         let stored = transaction
             .open_table(COUNTERS)?
             .get(())?
-            .map(|it| it.value());
+            .map(|stored| stored.value());
         // An empty etcd is at revision 1.
         let (index, revision, compacted, cleaned, wakeup) =
             stored.unwrap_or((0, 1, -1, (0, 0), None));
@@ -231,7 +231,7 @@ impl Store {
 
     /// Returns the size of the database's file, in bytes.
     pub fn size(&self) -> u64 {
-        self.path.metadata().map_or(0, |it| it.len())
+        self.path.metadata().map_or(0, |metadata| metadata.len())
     }
 
     /// Returns the history as it is now.
@@ -303,7 +303,7 @@ impl Store {
             Command::Write(ref bytes) => {
                 let operation = PbTxnRequestOp::decode(&bytes[..])
                     .ok()
-                    .and_then(|it| it.request);
+                    .and_then(|decoded| decoded.request);
                 // Wrapping a transaction in a `RequestOp` may have exceeded prost's limit for
                 // nesting.
                 let response = writer.write(&operation.ok_or(Refusal::TooManyOperations)?)?;
@@ -347,7 +347,11 @@ impl Storage for Store {
     fn apply(&mut self, index: u64, command: Command) -> io::Result<Reply> {
         let shared = &mut *lock(&self.shared);
         if shared.open.is_none() {
-            or_exit(shared.transaction().and_then(|it| shared.keep(it)));
+            or_exit(
+                shared
+                    .transaction()
+                    .and_then(|transaction| shared.keep(transaction)),
+            );
         }
         shared.counters.index = index;
         let open = shared.open.as_mut().expect("it was just opened");
@@ -445,7 +449,7 @@ impl Snapshot {
             let is_visible = position.0 >= compacted
                 || keys
                     .find(&PbKeyValue::decode(bytes.value())?.key, compacted)?
-                    .is_some_and(|it| it.0 == position);
+                    .is_some_and(|found| found.0 == position);
             if is_visible {
                 hash.update(bytes.value());
             }

@@ -62,13 +62,13 @@ fn fields(operation: &Operation, limit: usize) -> Result<()> {
                 .max(txn.failure.len());
             ensure(count <= limit, Refusal::TooManyOperations)?;
             ensure(
-                txn.compare.iter().all(|it| !it.key.is_empty()),
+                txn.compare.iter().all(|compare| !compare.key.is_empty()),
                 Refusal::EmptyKey,
             )?;
             let mut inner = txn.success.iter().chain(&txn.failure);
-            inner.try_for_each(|it| {
+            inner.try_for_each(|nested| {
                 fields(
-                    it.request.as_ref().ok_or(Refusal::KeyNotFound)?,
+                    nested.request.as_ref().ok_or(Refusal::KeyNotFound)?,
                     limit - count,
                 )
             })
@@ -88,7 +88,7 @@ struct Written<'a> {
 impl<'a> Written<'a> {
     fn put(&mut self, key: &'a [u8]) -> Result<()> {
         ensure(
-            self.puts.insert(key) && !self.deletions.iter().any(|it| it.contains(key)),
+            self.puts.insert(key) && !self.deletions.iter().any(|range| range.contains(key)),
             Refusal::DuplicateKey,
         )
     }
@@ -101,7 +101,9 @@ impl<'a> Written<'a> {
 /// revision.
 fn written_keys(branch: &[PbTxnRequestOp]) -> Result<Written<'_>> {
     let (mut written, operations) = (Written::default(), || {
-        branch.iter().filter_map(|it| it.request.as_ref())
+        branch
+            .iter()
+            .filter_map(|operation| operation.request.as_ref())
     });
     for operation in operations() {
         if let Operation::RequestDeleteRange(request) = operation

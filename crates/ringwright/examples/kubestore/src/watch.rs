@@ -68,7 +68,7 @@ pub struct Stream {
 async fn follow(member: &Member) -> Answer<(i64, Changes<WithStorage<Store>>)> {
     let (index, revision) = member
         .replica
-        .read_indexed(|it| it.revision())
+        .read_indexed(|store| store.revision())
         .await
         .map_err(unavailable)?;
     Ok((revision, member.replica.changes(index)))
@@ -153,7 +153,7 @@ impl Stream {
                 for watch in self
                     .watches
                     .values_mut()
-                    .filter(|it| it.next > self.revision)
+                    .filter(|watch| watch.next > self.revision)
                 {
                     let range = KeyRange::new(&watch.key, &watch.end);
                     if !changed
@@ -179,8 +179,8 @@ impl Stream {
         let behind: Vec<i64> = self
             .watches
             .iter()
-            .filter(|it| it.1.next <= self.revision)
-            .map(|it| *it.0)
+            .filter(|entry| entry.1.next <= self.revision)
+            .map(|entry| *entry.0)
             .collect();
         let mut view = None;
         for id in behind {
@@ -189,7 +189,7 @@ impl Stream {
                 None => self
                     .member
                     .replica
-                    .read_local(|it| it.view())
+                    .read_local(|store| store.view())
                     .await
                     .map_err(unavailable)??,
             };
@@ -208,7 +208,7 @@ impl Stream {
                 )?;
                 response
                     .events
-                    .retain(|it| !watch.filters.contains(&it.r#type));
+                    .retain(|event| !watch.filters.contains(&event.r#type));
                 watch.has_had_events |= !response.events.is_empty();
             }
             // While a view exists, the database can't reuse its space. So no view is kept while the
@@ -218,7 +218,10 @@ impl Stream {
                 self.send(id, response).await?;
             }
         }
-        Ok(self.watches.values().any(|it| it.next <= self.revision))
+        Ok(self
+            .watches
+            .values()
+            .any(|watch| watch.next <= self.revision))
     }
 
     async fn on_request(&mut self, request: PbWatchRequest) -> Answer<()> {
@@ -291,7 +294,7 @@ impl Stream {
         }
         if id == 0 {
             id = (self.next_id..)
-                .find(|it| !self.watches.contains_key(it))
+                .find(|candidate| !self.watches.contains_key(candidate))
                 .expect("ids don't run out");
             self.next_id = id + 1;
         }
@@ -303,7 +306,11 @@ impl Stream {
     async fn answer_progress_request(&mut self) -> Answer<()> {
         // A client resumes its watches after the reported revision. A watch that starts at a later
         // revision would then go back.
-        if self.watches.values().all(|it| it.next == self.revision + 1) {
+        if self
+            .watches
+            .values()
+            .all(|watch| watch.next == self.revision + 1)
+        {
             self.owes_progress = false;
             self.send(NO_WATCH, PbWatchResponse::default()).await?;
         }

@@ -46,7 +46,7 @@ impl Plan<'_> {
     fn check(&self, check: &mut impl FnMut(&Operation) -> Result<()>) -> Result<()> {
         match self {
             Self::Single(operation) => check(operation),
-            Self::Txn(_, branch) => branch.iter().try_for_each(|it| it.check(check)),
+            Self::Txn(_, branch) => branch.iter().try_for_each(|step| step.check(check)),
         }
     }
 }
@@ -136,25 +136,30 @@ impl<'t> Writer<'t> {
         if let Operation::RequestPut(request) = operation {
             self.check_lease(request.lease)?;
         }
-        plan.check(&mut |it| match it {
+        plan.check(&mut |step| match step {
             Operation::RequestPut(request) => self.check_put(request),
             _ => Ok(()),
         })?;
         // An operation may also return what the earlier puts of its transaction have written.
         let mut written = 0;
-        plan.check(&mut |it| {
+        plan.check(&mut |step| {
             let earlier = written;
-            written += if let Operation::RequestPut(put) = it {
+            written += if let Operation::RequestPut(put) = step {
                 put.encoded_len()
             } else {
                 0
             };
-            let (range, revision) = match it {
-                Operation::RequestRange(it) => (KeyRange::new(&it.key, &it.range_end), it.revision),
-                Operation::RequestDeleteRange(it) if it.prev_kv => {
-                    (KeyRange::new(&it.key, &it.range_end), 0)
+            let (range, revision) = match step {
+                Operation::RequestRange(request) => (
+                    KeyRange::new(&request.key, &request.range_end),
+                    request.revision,
+                ),
+                Operation::RequestDeleteRange(request) if request.prev_kv => {
+                    (KeyRange::new(&request.key, &request.range_end), 0)
                 }
-                Operation::RequestPut(it) if it.prev_kv => (KeyRange::new(&it.key, &[]), 0),
+                Operation::RequestPut(request) if request.prev_kv => {
+                    (KeyRange::new(&request.key, &[]), 0)
+                }
                 _ => return Ok(()),
             };
             budget = budget.checked_sub(earlier).ok_or(Refusal::ReadsTooMuch)?;
@@ -173,7 +178,7 @@ impl<'t> Writer<'t> {
                 .keys
                 .records
                 .get(position)?
-                .map_or(0, |it| it.value().len());
+                .map_or(0, |stored| stored.value().len());
             *budget = budget
                 .checked_sub(RECORD_OVERHEAD + bytes)
                 .ok_or(Refusal::ReadsTooMuch)?;
@@ -194,8 +199,8 @@ impl<'t> Writer<'t> {
         let branch = if holds { &txn.success } else { &txn.failure };
         let branch = branch
             .iter()
-            .filter_map(|it| it.request.as_ref())
-            .map(|it| self.plan(it, budget));
+            .filter_map(|operation| operation.request.as_ref())
+            .map(|request| self.plan(request, budget));
         Ok(Plan::Txn(holds, branch.collect::<Result<_>>()?))
     }
 
@@ -248,9 +253,9 @@ impl<'t> Writer<'t> {
                 unreachable!("a transaction has a plan of its own")
             }
             Plan::Txn(succeeded, branch) => {
-                let responses = branch.iter().map(|it| {
+                let responses = branch.iter().map(|step| {
                     Ok(PbResponseOp {
-                        response: Some(self.run(it)?),
+                        response: Some(self.run(step)?),
                     })
                 });
                 let responses = responses.collect::<Result<_>>()?;
@@ -336,8 +341,8 @@ impl<'t> Writer<'t> {
                 .range(next..)?
                 .next()
                 .transpose()?
-                .map(|it| it.0.value());
-            let Some((revision, number)) = first.filter(|it| *it < end) else {
+                .map(|row| row.0.value());
+            let Some((revision, number)) = first.filter(|position| *position < end) else {
                 return Ok(next.max(end));
             };
             // A value makes the earlier versions of its key needless. A deletion is needless

@@ -107,7 +107,7 @@ impl<T: Serialize> ShardsBuilder<T> {
         for item in self.items {
             let Some(key) = postcard::to_allocvec(&item)
                 .ok()
-                .filter(|it| it.len() <= KEY_MAX)
+                .filter(|key| key.len() <= KEY_MAX)
             else {
                 return Err(ShardsError::ItemTooLong);
             };
@@ -160,9 +160,12 @@ impl<T: Clone> Shards<T> {
         let ownerships = self.published.ownerships.borrow();
         let own = ownerships
             .range(token + 1..)
-            .filter(|(_, it)| it.group == self.candidacy.group);
-        own.filter_map(|(_, it)| {
-            Some((self.items.get(&it.key)?.clone(), it.guard(&self.candidacy)?))
+            .filter(|(_, ownership)| ownership.group == self.candidacy.group);
+        own.filter_map(|(_, ownership)| {
+            Some((
+                self.items.get(&ownership.key)?.clone(),
+                ownership.guard(&self.candidacy)?,
+            ))
         })
         .take(count)
         .collect()

@@ -69,7 +69,7 @@ impl CandidacyHandle {
         // have taken its place.
         if all
             .get(&self.group)
-            .is_some_and(|it| std::ptr::eq(it.as_ptr(), self))
+            .is_some_and(|registered| std::ptr::eq(registered.as_ptr(), self))
         {
             all.remove(&self.group);
             self.node

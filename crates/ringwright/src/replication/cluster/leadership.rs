@@ -51,7 +51,7 @@ impl Candidacy {
         let ownerships = self.ownerships.borrow();
         ownerships
             .values()
-            .find(|it| it.group == self.candidacy.group)
+            .find(|ownership| ownership.group == self.candidacy.group)
             .cloned()
     }
 
@@ -59,7 +59,8 @@ impl Candidacy {
     /// answer is also right just after the process was paused.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.ownership().is_some_and(|it| it.is_valid())
+        self.ownership()
+            .is_some_and(|ownership| ownership.is_valid())
     }
 
     /// Returns a guard for the leadership, if this node leads and isn't about to hand over.
@@ -168,7 +169,8 @@ impl Leader {
     pub async fn changed(&mut self) -> Result<Option<Owner>, Ended> {
         loop {
             let now = self.now();
-            if std::mem::replace(&mut self.seen, now.map(|it| it.token)) != self.seen {
+            if std::mem::replace(&mut self.seen, now.map(|ownership| ownership.token)) != self.seen
+            {
                 return Ok(now);
             }
             self.node.cluster.changed(&mut self.registry).await?;

@@ -61,8 +61,10 @@ impl ReplicatedNode {
     pub async fn bootstrap(&self) -> Result<(), ClusterError<BootstrapRefusal>> {
         let cluster = &self.cluster;
         let has_cluster = self.runtime.query(|core| {
-            let view = core.coordinator().and_then(|it| it.view());
-            view.is_some_and(|it| it.identity.history.is_some())
+            let view = core
+                .coordinator()
+                .and_then(|coordinator| coordinator.view());
+            view.is_some_and(|view| view.identity.history.is_some())
         });
         // Waiting for the status ensures that the event loop has started the cluster before the
         // query runs.
@@ -74,9 +76,9 @@ impl ReplicatedNode {
         self.coordinate(ClusterInput::Found(true).into());
         let is_founder = |view: &View| view.identity.generation == Some(Voters::FIRST_GENERATION);
         let served = async {
-            view.wait_for(|it| it.is_quorate)
+            view.wait_for(|view| view.is_quorate)
                 .await
-                .map(|it| is_founder(&it))
+                .map(|view| is_founder(&view))
         };
         match timeout(CHANGE_TIMEOUT, served).await {
             Ok(Ok(true)) => Ok(()),
@@ -203,7 +205,7 @@ impl ReplicatedNode {
         let peers = self.published.members.borrow().addresses.clone();
         for other in peers
             .values()
-            .filter_map(|it| Address::from(it).parse().ok())
+            .filter_map(|address| Address::from(address).parse().ok())
         {
             other
                 .check_same_ip_version(&place)
@@ -211,9 +213,9 @@ impl ReplicatedNode {
         }
         self.commit_peers(registry::PeerChange::Add(id.0, place.to_string()))
             .await?;
-        let is_done = |it: &Peers| {
-            it.voters.contains(&id)
-                || it.addresses.contains_key(&id) && !it.present.contains_key(&id)
+        let is_done = |peers: &Peers| {
+            peers.voters.contains(&id)
+                || peers.addresses.contains_key(&id) && !peers.present.contains_key(&id)
         };
         self.await_change(id, true, |members, _| is_done(members))
             .await
@@ -385,7 +387,7 @@ impl ReplicatedNode {
             }
             let applied = self.runtime.until(move |core| {
                 core.coordinator()
-                    .is_none_or(|it| it.have_replicas_applied(id.0, votes))
+                    .is_none_or(|coordinator| coordinator.have_replicas_applied(id.0, votes))
             });
             applied.await.map_err(Ended::of_request)
         };

@@ -40,7 +40,7 @@ impl Peers {
                 NodeId(*node),
                 profiles
                     .get(node)
-                    .map(|it| it.data.clone())
+                    .map(|profile| profile.data.clone())
                     .unwrap_or_default(),
             )
         };
@@ -50,14 +50,15 @@ impl Peers {
                 && (*node != me || voting == view.identity.disk)
                 && view.replicas_lacked_by(*node).next().is_none()
         };
-        let has_other_key = |node: &&u32| profiles.get(node).is_some_and(|it| it.key != key);
+        let has_other_key =
+            |node: &&u32| profiles.get(node).is_some_and(|profile| profile.key != key);
         Self {
             has_majority: view.is_quorate,
             present: present.iter().map(data).collect(),
             addresses: registry
                 .peers()
                 .iter()
-                .map(|(node, it)| (NodeId(*node), it.address.clone()))
+                .map(|(node, peer)| (NodeId(*node), peer.address.clone()))
                 .collect(),
             voters: registry
                 .voters()

@@ -95,6 +95,8 @@ fn find(callers: &VecDeque<(u64, Caller)>, number: u64) -> Option<usize> {
     match callers.front()? {
         // Answers nearly always come in order.
         (first, _) if *first == number => Some(0),
-        _ => callers.binary_search_by_key(&number, |it| it.0).ok(),
+        _ => callers
+            .binary_search_by_key(&number, |caller| caller.0)
+            .ok(),
     }
 }

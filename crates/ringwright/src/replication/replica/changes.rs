@@ -120,7 +120,7 @@ impl History {
             self.after = index;
             self.changes.clear();
         }
-        self.changes.retain(|it| it.index <= index);
+        self.changes.retain(|change| change.index <= index);
         self.last = index;
         self.bytes = self.changes.iter().map(EncodedChange::size).sum();
     }
@@ -144,7 +144,7 @@ impl History {
             let available_after = self.after.min(self.last);
             return Err(ChangesError::Behind { available_after });
         }
-        let at = self.changes.partition_point(|it| it.index <= after);
+        let at = self.changes.partition_point(|change| change.index <= after);
         Ok(self.changes.get(at).cloned())
     }
 }

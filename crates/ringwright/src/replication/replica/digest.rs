@@ -246,8 +246,10 @@ mod tests {
     #[test]
     fn equal_tables_have_equal_digests() {
         let of = |numbers: Vec<u32>| {
-            let sets: HashMap<_, HashSet<_>> =
-                numbers.iter().map(|it| (*it, (0..*it).collect())).collect();
+            let sets: HashMap<_, HashSet<_>> = numbers
+                .iter()
+                .map(|number| (*number, (0..*number).collect()))
+                .collect();
             of_value(&(sets, BinaryHeap::from(numbers)))
         };
         assert_eq!(of((0..50).collect()), of((0..50).rev().collect()));

@@ -132,7 +132,7 @@ impl PreparedReplica {
     fn description(&self) -> Description {
         Description {
             name: self.name.clone(),
-            path: self.opened.file.as_ref().map(|it| it.path().into()),
+            path: self.opened.file.as_ref().map(|file| file.path().into()),
             has_own_store: self.opened.state.has_own_store(),
             version: self.opened.state.format(),
         }
@@ -277,7 +277,7 @@ impl Handle {
                 return Err(ApplyError::TooLong(command.len()));
             }
             let share = u32::try_from(command.len() >> 10)
-                .map_or(IN_FLIGHT_KIB_MAX, |it| it.clamp(1, IN_FLIGHT_KIB_MAX));
+                .map_or(IN_FLIGHT_KIB_MAX, |kib| kib.clamp(1, IN_FLIGHT_KIB_MAX));
             let permit = match self.in_flight.clone().try_acquire_many_owned(share) {
                 Ok(permit) => permit,
                 // The slow path is boxed, which keeps the future of the usual case small.
@@ -304,7 +304,10 @@ impl Handle {
     /// waited for a tenth of the timeout.
     fn join_queue(&self, since: &Arc<Instant>) -> bool {
         let mut waiting = self.waiting.lock().unwrap_or_else(PoisonError::into_inner);
-        while waiting.pop_front_if(|it| it.strong_count() == 0).is_some() {}
+        while waiting
+            .pop_front_if(|waiter| waiter.strong_count() == 0)
+            .is_some()
+        {}
         let has_room = waiting
             .front()
             .and_then(Weak::upgrade)

@@ -200,10 +200,12 @@ impl HostedReplica {
             Message::Command(.., caller)
                 if core
                     .replica(id)
-                    .is_some_and(|it| it.room() <= self.gathered.commands.len()) =>
+                    .is_some_and(|replica| replica.room() <= self.gathered.commands.len()) =>
             {
                 // The caller may be gone.
-                let _ = caller.reply.map(|it| it.send(Err(ApplyError::Overloaded)));
+                let _ = caller
+                    .reply
+                    .map(|reply| reply.send(Err(ApplyError::Overloaded)));
             }
             Message::Barrier(reply) => {
                 tell(ReplicaInput::Read(self.add_call(Call::Barrier(reply))));
@@ -404,7 +406,7 @@ impl HostedReplica {
             info!("{name} is stored by nodes {}", list(&voters.nodes()));
         }
         for (node, voter) in voters.iter() {
-            match (self.voters.get(node).map(|it| it.disk), voter.disk) {
+            match (self.voters.get(node).map(|known| known.disk), voter.disk) {
                 (Some(Some(old)), new) if new != Some(old) => {
                     warn!("{name}: node {node} has a new disk, and its old disk is retired");
                 }

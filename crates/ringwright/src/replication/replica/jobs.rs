@@ -53,7 +53,10 @@ impl Snapshot {
         } = self;
         // After a restart, the state's own store is ahead of the log until the entries are
         // committed again. A snapshot would then have the wrong index.
-        if compaction.as_ref().is_some_and(|it| stored > it.commands) {
+        if compaction
+            .as_ref()
+            .is_some_and(|compaction| stored > compaction.commands)
+        {
             return Box::new(|| {
                 Some(JobResult::Compacted(
                     Err(io::ErrorKind::WouldBlock.into()),
@@ -326,8 +329,12 @@ impl Files {
 
     /// Prepares a new snapshot.
     pub(super) fn snapshot(&mut self, compaction: Option<Compaction>) -> Snapshot {
-        let last = compaction.as_ref().and_then(|it| self.source_of_copy(it));
-        let needs_file = compaction.as_ref().is_none_or(|it| it.needs_file);
+        let last = compaction
+            .as_ref()
+            .and_then(|compaction| self.source_of_copy(compaction));
+        let needs_file = compaction
+            .as_ref()
+            .is_none_or(|compaction| compaction.needs_file);
         Snapshot {
             compaction,
             last,
@@ -383,16 +390,18 @@ impl Files {
         let slot = self
             .archive
             .take()
-            .map_or_else(|| self.snapshots.writer().map(|it| it.slot), Ok);
+            .map_or_else(|| self.snapshots.writer().map(|writer| writer.slot), Ok);
         self.archive = slot.as_ref().ok().cloned();
-        self.spawn(move || JobResult::Archived(slot.and_then(|it| it.write_at(&bytes, offset))));
+        self.spawn(move || {
+            JobResult::Archived(slot.and_then(|slot| slot.write_at(&bytes, offset)))
+        });
     }
 
     pub(super) fn read_archive(&self, part: ArchivePart) {
         let slot = self.archive.clone();
         self.spawn(move || {
             let mut bytes = vec![0; part.len];
-            if slot.is_none_or(|it| it.read_at(&mut bytes, part.offset).is_err()) {
+            if slot.is_none_or(|slot| slot.read_at(&mut bytes, part.offset).is_err()) {
                 bytes.clear();
             }
             JobResult::ArchiveRead(part, bytes)
@@ -403,7 +412,7 @@ impl Files {
     pub(super) fn write_backups(&mut self, manifest: &Manifest) {
         let complete = self
             .backups
-            .extract_if(.., |it| it.least <= manifest.commands);
+            .extract_if(.., |backup| backup.least <= manifest.commands);
         for BackupRequest { path, reply, .. } in complete {
             let (slot, manifest) = (
                 self.snapshots
@@ -438,7 +447,7 @@ impl Files {
         self.archive.take_if(|_| !replica.has_archive());
         while let Some((number, slot)) = self
             .snapshots
-            .take_unused_slot(|id| replica.files().any(|it| it == id))
+            .take_unused_slot(|id| replica.files().any(|file| file == id))
         {
             self.spawn(move || {
                 // If this fails, the file is removed again before its slot is reused.

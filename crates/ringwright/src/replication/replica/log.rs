@@ -282,7 +282,7 @@ mod tests {
         let (before, start) = (fs::read(file.path()).unwrap(), file.len);
         file.write(std::slice::from_ref(last)).unwrap();
         let identity = file.file.as_ref().unwrap().1;
-        let [start, end] = [start, file.len].map(|it| usize::try_from(it).unwrap());
+        let [start, end] = [start, file.len].map(|offset| usize::try_from(offset).unwrap());
         (
             [before, fs::read(file.path()).unwrap()],
             start..end,

@@ -31,7 +31,7 @@ impl Histogram {
     pub(super) fn record(&self, total: Duration, count: usize) {
         if let Some(each) = total.checked_div(u32::try_from(count).unwrap_or(u32::MAX)) {
             let seconds = each.as_secs_f64();
-            self.buckets[BOUNDS.partition_point(|it| *it < seconds)]
+            self.buckets[BOUNDS.partition_point(|bound| *bound < seconds)]
                 .fetch_add(count as u64, Relaxed);
             self.micros
                 .fetch_add(u64::try_from(total.as_micros()).unwrap_or(0), Relaxed);
@@ -128,7 +128,7 @@ impl Page {
         }
         let tolerated = status
             .failures_tolerated()
-            .map_or("-1".into(), |it| it.to_string());
+            .map_or("-1".into(), |count| count.to_string());
         self.metric(
             "failures_tolerated",
             "gauge",
@@ -148,17 +148,17 @@ impl Page {
         self.by_node(
             "awaited",
             "1 if the next step waits for this voter.",
-            voters().map(|it| (it, status.awaited.contains(&it).into())),
+            voters().map(|voter| (voter, status.awaited.contains(&voter).into())),
         );
         self.by_node(
             "sequencer",
             "1 if this voter puts the commands in order.",
-            voters().map(|it| (it, (status.sequencer == Some(it)).into())),
+            voters().map(|voter| (voter, (status.sequencer == Some(voter)).into())),
         );
         self.by_node(
             "voter_healthy",
             "1 if this voter keeps up with storing entries.",
-            voters().map(|it| (it, status.healthy_voters.contains(&it).into())),
+            voters().map(|voter| (voter, status.healthy_voters.contains(&voter).into())),
         );
         self.by_node(
             "lag_entries",
@@ -172,7 +172,7 @@ impl Page {
             status
                 .commands_by_node
                 .iter()
-                .map(|(node, it)| (*node, furthest - it)),
+                .map(|(node, index)| (*node, furthest - index)),
         );
     }
 

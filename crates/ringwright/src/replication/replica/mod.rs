@@ -147,7 +147,7 @@ impl ReplicatedNode {
     /// // Without `in_memory`, the replica is stored in the node's directory.
     /// let counter = node.replica("hits", Counter::default()).in_memory().await?;
     /// assert_eq!(counter.apply(2).await?, 2); // Returns once a majority has the command.
-    /// assert_eq!(counter.read(|it| it.total).await?, 2); // Sees every acknowledged command, from any node.
+    /// assert_eq!(counter.read(|state| state.total).await?, 2); // Sees every acknowledged command, from any node.
     /// # Ok(())
     /// # }
     /// ```

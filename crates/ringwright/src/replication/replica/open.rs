@@ -135,7 +135,7 @@ async fn lock(directory: &Path, log: &Path) -> Result<(Option<Lock>, Lock), Open
             files::open_directory(&within)?;
             let Some(claim) = claim.map_or_else(
                 || files::lock(&path.with_extension("lock")),
-                |it| Ok(Some(it)),
+                |lock| Ok(Some(lock)),
             )?
             else {
                 return Ok((None, None));
@@ -285,7 +285,7 @@ impl OpenedReplica {
         let logged = self
             .log
             .snapshot()
-            .map_or(self.commands.unwrap_or(0), |it| it.1);
+            .map_or(self.commands.unwrap_or(0), |snapshot| snapshot.1);
         logged.max(self.stored)
     }
 
@@ -318,7 +318,7 @@ impl OpenedReplica {
             }
             (None, Some((None, _))) => {}
             (None, None) => {
-                self.commands = Some(self.stored).filter(|it| *it > 0);
+                self.commands = Some(self.stored).filter(|count| *count > 0);
                 check_encoding(state).map_err(|_| OpenError::Unencodable)?;
             }
         }

@@ -99,7 +99,7 @@ impl Slot {
             return cursor.write_all(bytes);
         }
         self.file(FileKind::Snapshot)?
-            .map_or(Ok(()), |it| it.write_all_at(bytes, CONTENT + offset))
+            .map_or(Ok(()), |file| file.write_all_at(bytes, CONTENT + offset))
     }
 
     /// Returns a reader of `len` bytes from `offset` on.

@@ -98,7 +98,7 @@ impl Threads {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         if threads.len() < SNAPSHOT_THREADS
-            && threads.iter().all(|it| Arc::strong_count(it) > 1)
+            && threads.iter().all(|thread| Arc::strong_count(thread) > 1)
             && host::simulated().is_none()
         {
             let (sender, calls) = mpsc::channel::<Call>();
@@ -109,7 +109,7 @@ impl Threads {
         }
         threads
             .iter()
-            .min_by_key(|it| Arc::strong_count(it))
+            .min_by_key(|thread| Arc::strong_count(thread))
             .cloned()
     }
 }

@@ -198,7 +198,7 @@ impl Worker {
             .applier
             .state
             .as_ref()
-            .is_some_and(|it| it.has_own_store());
+            .is_some_and(|machine| machine.has_own_store());
         // A `Storage` needs no repair after a panic, because it applies a command and its index
         // atomically.
         self.has_panicked |=

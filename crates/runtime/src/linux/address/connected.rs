@@ -72,7 +72,8 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
     {
         // A gateway that is a node of the cluster, or the floating address itself, may be gone with
         // the lost node.
-        let is_witness = |ip: &IpAddr| !nodes.contains(ip) && address.is_none_or(|it| it.ip != *ip);
+        let is_witness =
+            |ip: &IpAddr| !nodes.contains(ip) && address.is_none_or(|leased| leased.ip != *ip);
         let own = gateways
             .iter()
             .filter(|(of, _)| of == index)
@@ -97,16 +98,16 @@ fn links_for(spec: Option<&AddressSpec>, table: &Interfaces) -> BTreeSet<u32> {
         table
             .links
             .get(index)
-            .is_some_and(|it| it.up && !it.loopback)
+            .is_some_and(|link| link.up && !link.loopback)
     };
     if let Some(link) = place.map(|place| place.link).filter(is_usable) {
         return [link].into();
     }
-    let is_outward = |index: &u32| table.links.get(index).is_some_and(|it| !it.loopback);
+    let is_outward = |index: &u32| table.links.get(index).is_some_and(|link| !link.loopback);
     table
         .addresses
         .iter()
-        .map(|it| it.link)
+        .map(|route| route.link)
         .filter(is_outward)
         .collect()
 }

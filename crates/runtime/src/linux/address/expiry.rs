@@ -55,13 +55,17 @@ impl Expiry {
         let mut left = kernel::all_addresses().unwrap_or_default();
         // An address without a lease has to stay, whatever a saved copy of the tables says about
         // it.
-        left.retain(|it| it.protocol == PROTOCOL && it.lifetime == Lifetime::Limited);
-        if let Err(error) = filter::set_up(&left.iter().map(|it| it.ip).collect::<Vec<_>>()) {
+        left.retain(|address| {
+            address.protocol == PROTOCOL && address.lifetime == Lifetime::Limited
+        });
+        if let Err(error) =
+            filter::set_up(&left.iter().map(|address| address.ip).collect::<Vec<_>>())
+        {
             return (Self::Seconds, Some(error));
         }
         // If the tables were flushed while neither a holder nor a guard ran, nothing else silences
         // these addresses.
-        left.retain(|it| filter::is_leased(it.ip).is_ok_and(|is_leased| !is_leased));
+        left.retain(|address| filter::is_leased(address.ip).is_ok_and(|is_leased| !is_leased));
         for it in left {
             let removed = kernel::remove(it.ip, it.link, it.prefix_len);
             if let Err(error) = removed.and_then(|_| filter::forget(it.ip)) {

@@ -312,7 +312,7 @@ impl Filter {
         for (ip, end) in std::mem::take(&mut renewals().ends) {
             self.leases
                 .entry(ip)
-                .and_modify(|it| it.until = it.until.max(end));
+                .and_modify(|lease| lease.until = lease.until.max(end));
         }
         // `revoked` is read first and the tables are checked afterwards, so that an entry from a
         // restored firewall dump is never believed.
@@ -343,8 +343,10 @@ impl Filter {
             self.on_revoked(Some(used));
         }
         let now = Instant::now();
-        self.leases.retain(|_, it| it.until + LINGER > now + TICK);
-        let is_valid = |it: &GrantedLease| !it.is_revoked && it.until > now + REQUEST + TICK;
+        self.leases
+            .retain(|_, lease| lease.until + LINGER > now + TICK);
+        let is_valid =
+            |lease: &GrantedLease| !lease.is_revoked && lease.until > now + REQUEST + TICK;
         let mut batch = Batch::new();
         renewals().timeouts = None;
         for family in FAMILIES {
@@ -353,7 +355,7 @@ impl Filter {
             // before all addresses are in the sets.
             add_rules(&mut batch, family, None);
         }
-        for (&ip, granted) in self.leases.iter().filter(|(_, it)| !is_valid(it)) {
+        for (&ip, granted) in self.leases.iter().filter(|(_, lease)| !is_valid(lease)) {
             add_changes(
                 &mut batch,
                 ip,

@@ -165,7 +165,7 @@ pub fn run_guard() -> io::Result<()> {
     let left = |leases: &BTreeMap<_, WatchedLease>| {
         leases
             .values()
-            .map(|it| it.end.saturating_sub(monotonic()))
+            .map(|lease| lease.end.saturating_sub(monotonic()))
             .min()
     };
     loop {
@@ -200,8 +200,8 @@ fn remove_expired(leases: &mut BTreeMap<IpAddr, WatchedLease>, has_holder_ended:
     // A new process may have taken the address over.
     let left =
         expired.filter(|(ip, _)| !(has_holder_ended && filter::is_leased(*ip).unwrap_or(false)));
-    let removed = left.filter(|(ip, it)| {
-        kernel::remove(*ip, it.place.link, it.place.prefix_len).unwrap_or(false)
+    let removed = left.filter(|(ip, lease)| {
+        kernel::remove(*ip, lease.place.link, lease.place.prefix_len).unwrap_or(false)
     });
     // All addresses are removed first, because a transaction may have to wait.
     for (ip, watched) in removed.collect::<Vec<_>>() {

@@ -68,7 +68,7 @@ pub(crate) fn owner(message: &[u8], ip: Ipv6Addr) -> Option<Option<Mac>> {
     let option = message
         .get(24..32)
         .filter(|option| option.starts_with(&[2, 1]));
-    is.then(|| option.and_then(|it| it.last_chunk().copied()))
+    is.then(|| option.and_then(|bytes| bytes.last_chunk().copied()))
 }
 
 /// Builds an advertisement with the override flag, not solicited, and the target's link-layer

@@ -163,9 +163,10 @@ impl Claims {
     async fn ask_for_impossible(&self, ip: Ipv4Addr, mac: Mac) -> io::Result<()> {
         let own = ADDRESSES.run(all_addresses).await?.into_iter();
         // Another host may well have a floating address that has expired here.
-        let own = own
-            .filter(|it| it.link == self.place.link && it.protocol != PROTOCOL && it.ip != self.ip);
-        let own = own.filter_map(|it| match it.ip {
+        let own = own.filter(|address| {
+            address.link == self.place.link && address.protocol != PROTOCOL && address.ip != self.ip
+        });
+        let own = own.filter_map(|address| match address.ip {
             IpAddr::V4(own) => Some(own),
             IpAddr::V6(_) => None,
         });

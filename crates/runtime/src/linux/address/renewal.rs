@@ -54,7 +54,9 @@ impl Timeouts {
     /// Returns all timeouts, as packets and rules have them.
     pub(super) fn all(self) -> Vec<[u8; 4]> {
         let multiples = self.longest + 1 - COUNT..=self.longest;
-        multiples.map(|it| (it * self.step).to_be_bytes()).collect()
+        multiples
+            .map(|multiple| (multiple * self.step).to_be_bytes())
+            .collect()
     }
 
     /// Returns the longest timeout that doesn't exceed `left`.

@@ -217,7 +217,7 @@ fn parameter(node: Node<'_, '_>) -> Result<Parameter, MetaDataError> {
 fn action(node: Node<'_, '_>) -> Result<ActionHint, MetaDataError> {
     let time = |name| {
         node.attribute(name)
-            .and_then(|it| parse_duration(it, Strictness::Documented))
+            .and_then(|text| parse_duration(text, Strictness::Documented))
     };
     Ok(ActionHint {
         name: name_of(node)?,

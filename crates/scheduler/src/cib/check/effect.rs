@@ -67,13 +67,16 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
         Some(format!("{of}: {name} has no effect: {}", unused(name)?))
     }));
     for (primitive, _) in &all {
-        let misplaced =
-            pairs(primitive.attrs.id(), &primitive.meta).filter(|it| CLONE_ONLY.contains(&it.name));
+        let misplaced = pairs(primitive.attrs.id(), &primitive.meta)
+            .filter(|pair| CLONE_ONLY.contains(&pair.name));
         lines.extend(misplaced.map(|Pair { of, name, value }| {
             format!("{of}: {name} has no effect on the resource itself: `ringwright resource meta CLONE {name}={value}` sets it for its clone")
         }));
     }
-    lines.extend(all.iter().flat_map(|it| in_operations(cib, it)));
+    lines.extend(
+        all.iter()
+            .flat_map(|primitive| in_operations(cib, primitive)),
+    );
     for (primitive, _) in all
         .iter()
         .filter(|(_, sets)| is_inside_unmanaged_parent(cib, sets))
@@ -88,8 +91,8 @@ pub fn without_effect(cib: &Cib) -> Vec<String> {
             node.attrs.get("uname").unwrap_or_default(),
             &node.attributes,
         );
-        let modes = attributes.filter(|it| {
-            matches!(it.name, "standby" | "maintenance") && parse_bool(it.value).is_none()
+        let modes = attributes.filter(|pair| {
+            matches!(pair.name, "standby" | "maintenance") && parse_bool(pair.value).is_none()
         });
         lines.extend(modes.map(|Pair { of, name, value }| {
             format!("{of}: {name}={value} has no effect: it takes true, false")
@@ -119,7 +122,7 @@ fn in_operations(cib: &Cib, (primitive, sets): &WithMeta<'_>) -> Vec<String> {
         // options end up here.
         let is_usual =
             |name: &str| ["OCF_CHECK_LEVEL", "depth"].contains(&name) || name.starts_with("trace_");
-        let others = pairs(of, &op.params).filter(|it| !is_usual(it.name));
+        let others = pairs(of, &op.params).filter(|pair| !is_usual(pair.name));
         lines.extend(others.map(|Pair { name, .. }| {
             format!("{of}: {name} is no option of operations, and only goes to the agent")
         }));

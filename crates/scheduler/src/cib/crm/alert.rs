@@ -115,14 +115,14 @@ pub(super) fn write(alert: &Element) -> Option<String> {
                 let sets = child
                     .children
                     .iter()
-                    .map(|set| write_values(set).map(|it| format!(" {it}")));
+                    .map(|set| write_values(set).map(|values| format!(" {values}")));
                 let sets = sets.collect::<Option<String>>()?;
                 format!("to {}{sets}", quoted(child.attrs.get("value")?))
             }
             "select" => {
                 let parts = child.children.iter().map(|part| {
                     let name = part.name.strip_prefix("select_")?;
-                    let names = part.children.iter().map(|it| it.attrs.get("name"));
+                    let names = part.children.iter().map(|child| child.attrs.get("name"));
                     let names = names.collect::<Option<Vec<_>>>()?;
                     Some(match names[..] {
                         [] => format!(" {name}"),

@@ -67,13 +67,21 @@ pub(super) fn change(cib: &mut Cib, command: &str, words: &mut Words) -> Result<
 /// members.
 fn delete(cib: &mut Cib, id: &str) -> Result<(), EditError> {
     let ids = [id.to_owned()];
-    if cib.constraints.iter().any(|it| it.attrs().id() == id) {
+    if cib
+        .constraints
+        .iter()
+        .any(|constraint| constraint.attrs().id() == id)
+    {
         return constraint::delete(cib, &ids);
     }
     if tag::named(cib, id).is_ok() {
         return tag::delete(cib, &ids);
     }
-    match cib.resources.iter().find(|it| it.attrs().id() == id) {
+    match cib
+        .resources
+        .iter()
+        .find(|resource| resource.attrs().id() == id)
+    {
         Some(Resource::Group(_)) => group::remove(cib, id, &[]),
         Some(Resource::Clone(_)) => group::unclone(cib, id),
         _ => resource::delete(cib, id).map(drop),

@@ -52,10 +52,10 @@ fn element(line: &str) -> String {
     let is_named = NAMED.contains(&name.trim_start_matches('<'));
     let mut attributes: Vec<&str> = attributes
         .split("\" ")
-        .map(|it| it.trim_end_matches('"'))
-        .filter(|it| is_named || !it.starts_with("id="))
+        .map(|attribute| attribute.trim_end_matches('"'))
+        .filter(|attribute| is_named || !attribute.starts_with("id="))
         // `and` is the default, so it makes no difference whether it is written.
-        .filter(|it| *it != "boolean-op=\"and")
+        .filter(|attribute| *attribute != "boolean-op=\"and")
         .collect();
     attributes.sort_unstable();
     format!("{name} {}", attributes.join(" "))
@@ -63,9 +63,9 @@ fn element(line: &str) -> String {
 
 /// Returns true if two elements are equivalent; `fill` adds each to an empty configuration.
 pub(super) fn is_same<T: Clone>(one: &T, other: &T, fill: impl Fn(&mut Cib, T)) -> bool {
-    let of = |it: &T| {
+    let of = |item: &T| {
         let mut cib = Cib::default();
-        fill(&mut cib, it.clone());
+        fill(&mut cib, item.clone());
         normalized(&cib)
     };
     of(one) == of(other)

@@ -66,8 +66,9 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
     };
     // Only the definitions between two commands are reordered, because a command such as `delete`
     // depends on what came before it.
-    for definitions in statements.split_mut(|it| is_in(&COMMANDS, it)) {
-        definitions.sort_by_key(|it| DEFERRED.iter().position(|kinds| is_in(kinds, it)));
+    for definitions in statements.split_mut(|statement| is_in(&COMMANDS, statement)) {
+        definitions
+            .sort_by_key(|statement| DEFERRED.iter().position(|kinds| is_in(kinds, statement)));
     }
     let mut reader = Reader {
         cib,
@@ -142,12 +143,12 @@ impl Reader<'_> {
                 &format!("{name}-{of}"),
             )?);
         }
-        let named = |it: &&mut Node| it.attrs.get("uname") == Some(name);
+        let named = |known: &&mut Node| known.attrs.get("uname") == Some(name);
         match self.cib.nodes.iter_mut().find(named) {
             // Keep the node's id, which the cluster assigned.
             Some(known) => {
                 node.attrs.clone_from(&known.attrs);
-                if !is_same(known, &node, |cib, it| cib.nodes.push(it)) {
+                if !is_same(known, &node, |cib, node| cib.nodes.push(node)) {
                     *known = node;
                 }
             }
@@ -215,7 +216,9 @@ impl Reader<'_> {
             }
         }
         if is_template {
-            self.cib.templates.retain(|it| it.attrs.id() != id);
+            self.cib
+                .templates
+                .retain(|template| template.attrs.id() != id);
             self.cib.templates.push(made);
         } else {
             put_primitive(self.cib, made);
@@ -255,12 +258,12 @@ impl Reader<'_> {
         // An existing group stays in its place, which may be a clone.
         let known = find_group(self.cib, &id);
         let mut free = known
-            .map(|it| std::mem::take(&mut it.members))
+            .map(|group| std::mem::take(&mut group.members))
             .unwrap_or_default();
         let is_member = |word: &str| !word.contains('=') && !["params", "meta"].contains(&word);
         while words.peek().is_some_and(is_member) {
             let id = words.expect_word("a resource")?;
-            if let Some(place) = free.iter().position(|it| it.attrs.id() == id) {
+            if let Some(place) = free.iter().position(|member| member.attrs.id() == id) {
                 made.members.push(free.remove(place));
                 continue;
             }
@@ -340,7 +343,7 @@ impl Reader<'_> {
 
     fn constraint(&mut self, made: Constraint) {
         let all = &mut self.cib.constraints;
-        all.retain(|it| it.attrs().id() != made.attrs().id());
+        all.retain(|known| known.attrs().id() != made.attrs().id());
         all.push(made);
     }
 
@@ -362,7 +365,7 @@ impl Reader<'_> {
             return Ok(());
         };
         for pair in new.pairs {
-            let named = |it: &&mut Attrs| it.get("name") == pair.get("name");
+            let named = |known: &&mut Attrs| known.get("name") == pair.get("name");
             match known.pairs.iter_mut().find(named) {
                 Some(old) => old.set("value", pair.get("value").unwrap_or_default()),
                 None => known.pairs.push(pair),
@@ -418,7 +421,7 @@ impl Reader<'_> {
         while let Some(member) = words.next() {
             tag.members.push(Text::from(member));
         }
-        replace(&mut self.cib.tags, vec![tag], |it| it.attrs.id());
+        replace(&mut self.cib.tags, vec![tag], |tag| tag.attrs.id());
         Ok(())
     }
 
@@ -428,7 +431,7 @@ impl Reader<'_> {
         alert.attrs.set("id", &id);
         alert.attrs.set("path", &words.expect_word("a path")?);
         super::alert::read(words, &mut alert, &mut self.names)?;
-        replace(alerts_of(self.cib), vec![alert], |it| it.attrs.id());
+        replace(alerts_of(self.cib), vec![alert], |alert| alert.attrs.id());
         Ok(())
     }
 
@@ -469,31 +472,33 @@ impl Reader<'_> {
                     let inside: Vec<String> =
                         resource.ids().into_iter().map(str::to_owned).collect();
                     cib.resources
-                        .retain(|it| !inside.iter().any(|id| id == it.attrs().id()));
+                        .retain(|resource| !inside.iter().any(|id| id == resource.attrs().id()));
                     cib.resources.push(resource);
                 }
             }
         }
-        replace(&mut cib.templates, new.templates, |it| it.attrs.id());
-        replace(&mut cib.nodes, new.nodes, |it| it.attrs.id());
+        replace(&mut cib.templates, new.templates, |template| {
+            template.attrs.id()
+        });
+        replace(&mut cib.nodes, new.nodes, |node| node.attrs.id());
         for (sets, new) in [
             (&mut cib.crm_config, new.crm_config),
             (&mut cib.rsc_defaults, new.rsc_defaults),
             (&mut cib.op_defaults, new.op_defaults),
         ] {
-            replace(sets, new, |it| it.attrs.id());
+            replace(sets, new, |set| set.attrs.id());
         }
-        replace(&mut cib.tags, new.tags, |it| it.attrs.id());
+        replace(&mut cib.tags, new.tags, |tag| tag.attrs.id());
         if !new.fencing_topology.is_empty() {
             cib.fencing_topology = new.fencing_topology;
         }
         cib.acls = new.acls.or(cib.acls.take());
         if let Some(alerts) = new.alerts {
-            replace(alerts_of(cib), alerts.children, |it| it.attrs.id());
+            replace(alerts_of(cib), alerts.children, |alert| alert.attrs.id());
         }
         new.constraints
             .into_iter()
-            .for_each(|it| self.constraint(it));
+            .for_each(|constraint| self.constraint(constraint));
         Ok(())
     }
 }
@@ -519,7 +524,7 @@ fn alerts_of(cib: &mut Cib) -> &mut Vec<Element> {
 /// Replaces the primitive with the same id, or appends it.
 fn put_primitive(cib: &mut Cib, made: Primitive) {
     fn find<'a>(resource: &'a mut Resource, id: &str) -> Option<&'a mut Primitive> {
-        let named = |it: &&mut Primitive| it.attrs.id() == id;
+        let named = |primitive: &&mut Primitive| primitive.attrs.id() == id;
         match resource {
             Resource::Primitive(it) => Some(it).filter(named),
             Resource::Group(group) => group.members.iter_mut().find(named),
@@ -528,10 +533,13 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
         }
     }
     let mut all = cib.resources.iter_mut();
-    match all.find_map(|it| find(it, made.attrs.id())) {
+    match all.find_map(|resource| find(resource, made.attrs.id())) {
         // If the definition is equivalent, keep the old primitive, so that the ids of its sets and
         // operations don't change.
-        Some(known) if is_same(known, &made, |cib, it| cib.resources.push(it.into())) => {}
+        Some(known)
+            if is_same(known, &made, |cib, primitive| {
+                cib.resources.push(primitive.into())
+            }) => {}
         Some(known) => *known = made,
         None => cib.resources.push(Resource::Primitive(made)),
     }
@@ -540,10 +548,17 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
 /// Removes a top-level resource from the configuration and returns it, so that it can be put into a
 /// group, clone or bundle.
 fn detach(cib: &mut Cib, id: &str) -> Result<Resource, EditError> {
-    if let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) {
+    if let Some(place) = cib
+        .resources
+        .iter()
+        .position(|resource| resource.attrs().id() == id)
+    {
         return Ok(cib.resources.remove(place));
     }
-    let around = cib.resources.iter().find(|it| it.ids().contains(&id));
+    let around = cib
+        .resources
+        .iter()
+        .find(|resource| resource.ids().contains(&id));
     Err(EditError::new(match around {
         Some(around) => format!("`{id}` is in `{}` already", around.attrs().id()),
         None => format!("no resource `{id}`"),
@@ -568,7 +583,11 @@ fn find_group<'a>(cib: &'a mut Cib, id: &str) -> Option<&'a mut Group> {
 /// Dissolves a group, clone or bundle into its members. Returns its position, or `usize::MAX` if it
 /// doesn't exist.
 fn dissolve(cib: &mut Cib, id: &str) -> usize {
-    let Some(place) = cib.resources.iter().position(|it| it.attrs().id() == id) else {
+    let Some(place) = cib
+        .resources
+        .iter()
+        .position(|resource| resource.attrs().id() == id)
+    else {
         return usize::MAX;
     };
     let inside: Vec<Resource> = match cib.resources.remove(place) {

@@ -203,7 +203,10 @@ fn location(
         }
         names.assign_numbered_id(&mut set.attrs, attrs.id());
         made.sets.push(set);
-    } else if let Some(pattern) = word.strip_prefix('/').and_then(|it| it.strip_suffix('/')) {
+    } else if let Some(pattern) = word
+        .strip_prefix('/')
+        .and_then(|rest| rest.strip_suffix('/'))
+    {
         attrs.set("rsc-pattern", pattern);
     } else {
         attrs.set("rsc", &word);

@@ -143,7 +143,7 @@ pub(super) fn score_to_xml(word: &str) -> Option<String> {
     };
     if ["inf", "infinity"]
         .iter()
-        .any(|it| number.eq_ignore_ascii_case(it))
+        .any(|word| number.eq_ignore_ascii_case(word))
     {
         return Some(format!("{sign}INFINITY"));
     }

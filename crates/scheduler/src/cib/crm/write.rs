@@ -58,7 +58,11 @@ pub fn write(cib: &Cib) -> String {
     }
     let single = single_element_fragments(cib, &named).into_iter();
     let single = single.filter(|fragment| {
-        let mut ids = fragment.alone.resources.iter().map(|it| it.attrs().id());
+        let mut ids = fragment
+            .alone
+            .resources
+            .iter()
+            .map(|resource| resource.attrs().id());
         !ids.any(|id| inside.contains(id))
     });
     let mut all: Vec<String> = single.map(Fragment::statement).collect();
@@ -96,12 +100,12 @@ impl Fragment {
             read.resources.extend(members(resource));
         }
         // Only the members must exist beforehand. The statement itself defines the element.
-        read.resources.retain(|it| {
+        read.resources.retain(|resource| {
             !self
                 .alone
                 .resources
                 .iter()
-                .any(|own| own.attrs().id() == it.attrs().id())
+                .any(|own| own.attrs().id() == resource.attrs().id())
         });
         if let [level, ..] = &self.alone.fencing_topology[..]
             && let Some(node) = level.attrs.get("target")
@@ -129,9 +133,9 @@ impl Fragment {
 /// Replaces each member of a group, clone or bundle by a stub that only has its id, and returns
 /// these stubs.
 fn members(resource: &mut Resource) -> Vec<Resource> {
-    let bare = |it: &Primitive| {
+    let bare = |primitive: &Primitive| {
         let mut bare = Primitive::default();
-        bare.attrs.set("id", it.attrs.id());
+        bare.attrs.set("id", primitive.attrs.id());
         bare
     };
     match resource {
@@ -166,17 +170,21 @@ fn members(resource: &mut Resource) -> Vec<Resource> {
 
 /// Returns the fragments for nodes, templates and primitives.
 fn single_element_fragments(cib: &Cib, named: &[String]) -> Vec<Fragment> {
-    let nodes = cib.nodes.iter().map(|it| {
-        let fill = |alone: &mut Cib| alone.nodes.push(it.clone());
-        Fragment::new("nodes", node(it, named), fill)
+    let nodes = cib.nodes.iter().map(|entry| {
+        let fill = |alone: &mut Cib| alone.nodes.push(entry.clone());
+        Fragment::new("nodes", node(entry, named), fill)
     });
-    let templates = cib.templates.iter().map(|it| {
-        let fill = |alone: &mut Cib| alone.templates.push(it.clone());
-        Fragment::new("resources", primitive("rsc_template", it, named), fill)
+    let templates = cib.templates.iter().map(|template| {
+        let fill = |alone: &mut Cib| alone.templates.push(template.clone());
+        Fragment::new(
+            "resources",
+            primitive("rsc_template", template, named),
+            fill,
+        )
     });
-    let primitives = find::primitives(cib).into_iter().map(|it| {
-        let fill = |alone: &mut Cib| alone.resources.push(Resource::Primitive(it.clone()));
-        Fragment::new("resources", primitive("primitive", it, named), fill)
+    let primitives = find::primitives(cib).into_iter().map(|resource| {
+        let fill = |alone: &mut Cib| alone.resources.push(Resource::Primitive(resource.clone()));
+        Fragment::new("resources", primitive("primitive", resource, named), fill)
     });
     nodes.chain(templates).chain(primitives).collect()
 }

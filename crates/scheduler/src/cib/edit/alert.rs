@@ -94,7 +94,7 @@ fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
     if pairs.is_empty() {
         return;
     }
-    let place = element.children.iter().position(|it| it.name == kind);
+    let place = element.children.iter().position(|child| child.name == kind);
     let place = place.unwrap_or_else(|| {
         let id = ids.unused_id(&format!("{}-{kind}", element.attrs.id()));
         element.children.insert(0, new(kind, &id));
@@ -105,7 +105,7 @@ fn put_all(element: &mut Element, kind: &str, pairs: &[Pair], ids: &mut Ids) {
         let known = set
             .children
             .iter()
-            .position(|it| it.attrs.get("name") == Some(name));
+            .position(|child| child.attrs.get("name") == Some(name));
         match (known, value.is_empty()) {
             (Some(place), true) => _ = set.children.remove(place),
             (Some(place), false) => set.children[place].attrs.set("value", value),
@@ -144,7 +144,7 @@ fn alerts(cib: &mut Cib) -> &mut Vec<Element> {
 
 /// Finds the alert or recipient with this id.
 fn find<'a>(cib: &'a mut Cib, kind: Kind, id: &str) -> EditResult<&'a mut Element> {
-    let named = |it: &&mut Element| it.name == kind.element() && it.attrs.id() == id;
+    let named = |child: &&mut Element| child.name == kind.element() && child.attrs.id() == id;
     let mut alerts = alerts(cib).iter_mut();
     let found = match kind {
         Kind::Alert => alerts.find(named),
@@ -199,7 +199,7 @@ pub fn update(cib: &mut Cib, kind: Kind, id: &str, given: &Words, force: bool) -
 /// Fails if the alert now has the given recipient twice, unless `force` is set.
 fn check_once(alert: &Element, given: &Words, force: bool) -> EditResult {
     let recipients = alert.named("recipient");
-    let same = recipients.filter(|it| it.attrs.get("value") == given.get("value"));
+    let same = recipients.filter(|recipient| recipient.attrs.get("value") == given.get("value"));
     match given.get("value") {
         Some(value) if !force && same.count() > 1 => refuse(format!(
             "`{}` already has the recipient `{value}`; --force adds it anyway",
@@ -213,7 +213,7 @@ fn check_once(alert: &Element, given: &Words, force: bool) -> EditResult {
 pub fn delete(cib: &mut Cib, kind: Kind, ids: &[String]) -> EditResult {
     for id in ids {
         find(cib, kind, id)?;
-        let stays = |it: &Element| it.name != kind.element() || it.attrs.id() != id;
+        let stays = |child: &Element| child.name != kind.element() || child.attrs.id() != id;
         let alerts = alerts(cib);
         alerts.retain(stays);
         for alert in alerts {

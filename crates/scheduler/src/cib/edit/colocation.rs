@@ -95,8 +95,11 @@ fn in_role<'a>(
 
 fn delete(cib: &mut Cib, one: &str, other: &str) -> EditResult {
     let count = cib.constraints.len();
-    cib.constraints.retain(|it| {
-        let ends = [it.attrs().get("rsc"), it.attrs().get("with-rsc")];
+    cib.constraints.retain(|constraint| {
+        let ends = [
+            constraint.attrs().get("rsc"),
+            constraint.attrs().get("with-rsc"),
+        ];
         ends != [Some(one), Some(other)] && ends != [Some(other), Some(one)]
     });
     if cib.constraints.len() == count {

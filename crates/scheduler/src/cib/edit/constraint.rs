@@ -110,9 +110,15 @@ fn id_with_members(base_id: &str, sets: &[ResourceSet]) -> String {
 pub fn delete(cib: &mut Cib, ids: &[String]) -> EditResult {
     for id in ids {
         let count = cib.constraints.len();
-        cib.constraints.retain(|it| it.attrs().id() != id);
+        cib.constraints
+            .retain(|constraint| constraint.attrs().id() != id);
         if cib.constraints.len() == count && !delete_rule(cib, id) {
-            let near = near::suggest(id, cib.constraints.iter().map(|it| it.attrs().id()));
+            let near = near::suggest(
+                id,
+                cib.constraints
+                    .iter()
+                    .map(|constraint| constraint.attrs().id()),
+            );
             return refuse(format!("no constraint or rule `{id}`{near}"));
         }
     }
@@ -207,5 +213,7 @@ pub fn naming<'a>(cib: &'a Cib, id: &str) -> Vec<&'a str> {
         let mut members = sets(constraint).iter().flat_map(|set| &set.members);
         named.any(|named| named == Some(id)) || members.any(|member| **member == *id)
     };
-    all.filter(names).map(|it| it.attrs().id()).collect()
+    all.filter(names)
+        .map(|constraint| constraint.attrs().id())
+        .collect()
 }

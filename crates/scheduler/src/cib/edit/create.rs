@@ -339,7 +339,7 @@ pub fn check_unique(
         agent
             .parameters
             .iter()
-            .any(|it| it.unique && it.name == wanted)
+            .any(|parameter| parameter.unique && parameter.name == wanted)
     };
     for (key, value) in params.iter().filter(|(key, _)| is_unique(key)) {
         let mut others = find::primitives(cib).into_iter();

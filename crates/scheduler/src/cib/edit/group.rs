@@ -48,7 +48,11 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
 /// Fails if moving the resources `moved` would empty a group that a constraint names, because the
 /// constraint would be deleted with the group.
 fn check_emptied(cib: &Cib, moved: &[String], kept_group: &str) -> EditResult {
-    let is_emptied = |members: &[&str]| members.iter().all(|id| moved.iter().any(|it| it == id));
+    let is_emptied = |members: &[&str]| {
+        members
+            .iter()
+            .all(|id| moved.iter().any(|moved_id| moved_id == id))
+    };
     let emptied = list(cib)
         .into_iter()
         .filter(|(group, members)| *group != kept_group && is_emptied(members));
@@ -77,7 +81,7 @@ pub fn list(cib: &Cib) -> Vec<(&str, Vec<&str>)> {
 }
 
 fn members(group: &Group) -> (&str, Vec<&str>) {
-    let members = group.members.iter().map(|it| it.attrs.id());
+    let members = group.members.iter().map(|member| member.attrs.id());
     (group.attrs.id(), members.collect())
 }
 

@@ -74,7 +74,7 @@ fn add(
     }
     // As in pcs, the new constraint replaces an earlier one for the same resource and node, and one
     // with the given id.
-    cib.constraints.retain(|it| match it {
+    cib.constraints.retain(|constraint| match constraint {
         Constraint::Location(old) => {
             let attrs = &old.attrs;
             let is_same = attrs.get(key) == Some(name) && attrs.get("node") == Some(node);
@@ -124,7 +124,7 @@ fn add_by_rule(cib: &mut Cib, resource: &str, words: &[&str], force: bool) -> Ed
         set_all(&mut made, &discovery);
     }
     let rule = rule::of_location(&mut ids, &id, &options, words)?;
-    let is_same = |it: &&Constraint| match it {
+    let is_same = |constraint: &&Constraint| match constraint {
         Constraint::Location(other) => {
             let mut rules = other.rules.iter();
             other.attrs.get(key) == Some(name) && rules.any(|other| rule::is_same(other, &rule))
@@ -150,7 +150,9 @@ pub fn rule(cib: &mut Cib, words: &[&str], _: bool) -> EditResult {
             let (options, words) = rule::split_off_options(words)?;
             let made = rule::of_location(&mut Ids::new(cib), id, &options, words)?;
             let mut all = cib.constraints.iter_mut();
-            let Some(Constraint::Location(location)) = all.find(|it| it.attrs().id() == *id) else {
+            let Some(Constraint::Location(location)) =
+                all.find(|constraint| constraint.attrs().id() == *id)
+            else {
                 return refuse(format!("no location constraint `{id}`"));
             };
             // Rules replace the node and its score.

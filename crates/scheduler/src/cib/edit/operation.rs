@@ -153,10 +153,11 @@ pub(super) fn new(
 
 /// Returns true if two operations are duplicates: they have the same name, interval and role.
 pub(super) fn is_same(one: &Operation, other: &Operation) -> bool {
-    let interval = |it: &Operation| {
-        it.attrs
+    let interval = |operation: &Operation| {
+        operation
+            .attrs
             .get("interval")
-            .and_then(|it| parse_duration(it, Strictness::Lenient))
+            .and_then(|text| parse_duration(text, Strictness::Lenient))
     };
     let same = |key| one.attrs.get(key) == other.attrs.get(key);
     same("name") && same("role") && interval(one) == interval(other)
@@ -208,16 +209,18 @@ pub fn add(cib: &mut Cib, id: &str, name: &str, options: &[Pair], force: bool) -
             pair.set("id", &id);
         }
     }
-    let level = |it: &Operation| {
-        it.params
+    let level = |operation: &Operation| {
+        operation
+            .params
             .first()
             .map(|set| set.get("OCF_CHECK_LEVEL").map(str::to_owned))
     };
-    let role = |it: &Operation| it.attrs.get("role").unwrap_or("Started").to_owned();
-    let interval = |it: &Operation| {
-        it.attrs
+    let role = |operation: &Operation| operation.attrs.get("role").unwrap_or("Started").to_owned();
+    let interval = |operation: &Operation| {
+        operation
+            .attrs
             .get("interval")
-            .and_then(|it| parse_duration(it, Strictness::Lenient))
+            .and_then(|text| parse_duration(text, Strictness::Lenient))
     };
     let is_same = |other: &&Operation| {
         let alike = role(other) == role(&new) && level(other) == level(&new);
@@ -278,6 +281,11 @@ pub fn owner(cib: &Cib, operation: &str) -> Option<String> {
     let ids: Vec<String> = find::ids(&cib).into_iter().map(str::to_owned).collect();
     ids.into_iter().find(|id| {
         let found = primitive(&mut cib, id);
-        found.is_ok_and(|it| it.operations.iter().any(|op| op.attrs.id() == operation))
+        found.is_ok_and(|primitive| {
+            primitive
+                .operations
+                .iter()
+                .any(|op| op.attrs.id() == operation)
+        })
     })
 }

@@ -31,7 +31,9 @@ pub fn order(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
             return add(cib, made, &options, "order", force);
         }
         ["remove" | "delete", ids @ ..] => {
-            return delete_constraints_of(cib, ids, |it| matches!(it, Constraint::Order(_)));
+            return delete_constraints_of(cib, ids, |constraint| {
+                matches!(constraint, Constraint::Order(_))
+            });
         }
         _ => {}
     }

@@ -385,7 +385,7 @@ fn names_node(constraint: &Constraint, node: &str) -> bool {
     };
     let mut rules = location.rules.iter().flat_map(|rule| &rule.expressions);
     location.attrs.get("node") == Some(node)
-        || rules.any(|it| matches!(it, Expression::Attribute(it) if it.get("value") == Some(node)))
+        || rules.any(|expression| matches!(expression, Expression::Attribute(expression) if expression.get("value") == Some(node)))
 }
 
 /// Returns true if a constraint was limited by [`rule_until`] to a time before `now`.
@@ -394,13 +394,13 @@ fn has_expired(constraint: &Constraint, now: &str) -> bool {
         return false;
     };
     let mut rules = location.rules.iter().flat_map(|rule| &rule.expressions);
-    rules.any(|it| matches!(it, Expression::Date(date) if date.attrs.get("end").is_some_and(|end| end < now)))
+    rules.any(|expression| matches!(expression, Expression::Date(date) if date.attrs.get("end").is_some_and(|end| end < now)))
 }
 
 /// Undoes [`move_to`] and [`ban`] for one or all nodes; returns the ids of the removed constraints.
 pub fn clear(cib: &mut Cib, resource: &str, node: Option<&str>) -> EditResult<Vec<String>> {
-    clear_if(cib, resource, |it| {
-        node.is_none_or(|node| names_node(it, node))
+    clear_if(cib, resource, |constraint| {
+        node.is_none_or(|node| names_node(constraint, node))
     })
 }
 
@@ -410,7 +410,7 @@ pub fn restore_relocations(cib: &mut Cib, resource: &str, before: &Cib) -> EditR
     clear(cib, resource, None)?;
     let ids = clear(&mut before.clone(), resource, None)?;
     let all = before.constraints.iter();
-    let earlier = all.filter(|it| ids.iter().any(|id| id == it.attrs().id()));
+    let earlier = all.filter(|constraint| ids.iter().any(|id| id == constraint.attrs().id()));
     cib.constraints.extend(earlier.cloned());
     Ok(())
 }
@@ -422,8 +422,8 @@ pub fn clear_expired(
     node: Option<&str>,
     now: &str,
 ) -> EditResult<Vec<String>> {
-    clear_if(cib, resource, |it| {
-        has_expired(it, now) && node.is_none_or(|node| names_node(it, node))
+    clear_if(cib, resource, |constraint| {
+        has_expired(constraint, now) && node.is_none_or(|node| names_node(constraint, node))
     })
 }
 
@@ -440,10 +440,12 @@ fn clear_if(
             id == format!("cli-prefer-{name}") || id.starts_with(&format!("cli-ban-{name}-on-"))
         })
     };
-    let unwanted = cib
-        .constraints
-        .extract_if(.., |it| is_of(it.attrs().id()) && is_unwanted(it));
-    Ok(unwanted.map(|it| it.attrs().id().to_owned()).collect())
+    let unwanted = cib.constraints.extract_if(.., |constraint| {
+        is_of(constraint.attrs().id()) && is_unwanted(constraint)
+    });
+    Ok(unwanted
+        .map(|constraint| constraint.attrs().id().to_owned())
+        .collect())
 }
 
 /// Checks that a resource exists.

@@ -172,14 +172,14 @@ pub(super) fn is_same(one: &Rule, other: &Rule) -> bool {
     fn bare(rule: &Rule) -> Rule {
         let mut attrs = Attrs::default();
         attrs.set("boolean-op", rule.attrs.get("boolean-op").unwrap_or("and"));
-        let expressions = rule.expressions.iter().cloned().map(|mut it| {
-            match &mut it {
+        let expressions = rule.expressions.iter().cloned().map(|mut expression| {
+            match &mut expression {
                 Expression::Rule(inner) => *inner = bare(inner),
                 Expression::Date(date) => {
                     let parts = date.duration.iter_mut().chain(&mut date.spec);
                     parts
                         .chain([&mut date.attrs])
-                        .for_each(|it| it.remove("id"));
+                        .for_each(|attrs| attrs.remove("id"));
                 }
                 Expression::Attribute(attrs)
                 | Expression::Resource(attrs)
@@ -190,7 +190,7 @@ pub(super) fn is_same(one: &Rule, other: &Rule) -> bool {
                     }
                 }
             }
-            it
+            expression
         });
         Rule {
             attrs,

@@ -59,7 +59,7 @@ pub fn update(cib: &mut Cib, id: &str, change: &Change) -> EditResult {
     let tag = named(cib, id)?;
     let members = &mut cib.tags[tag].members;
     let beside = change.before.as_ref().or(change.after.as_ref());
-    let is_member = |members: &[Text], id: &String| members.iter().any(|it| **it == **id);
+    let is_member = |members: &[Text], id: &String| members.iter().any(|member| **member == **id);
     if let Some(id) = beside.iter().find(|id| change.add.contains(id)) {
         return refuse(format!("`{id}` can't be placed next to itself"));
     }
@@ -77,7 +77,7 @@ pub fn update(cib: &mut Cib, id: &str, change: &Change) -> EditResult {
     members.retain(|member| !moved.iter().any(|id| **member == ***id));
     let place = match beside {
         Some(beside) => {
-            let place = members.iter().position(|it| **it == **beside);
+            let place = members.iter().position(|member| **member == **beside);
             let Some(place) = place else {
                 return refuse(format!(
                     "`{beside}` is removed, so nothing can be placed next to it"

@@ -30,8 +30,9 @@ pub fn ticket(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
             let made = Constraint::Ticket(made.set("ticket", name));
             add(cib, made, &options, "ticket", force)
         }
-        ["remove" | "delete", ticket, id] => delete_constraints_of(cib, &[id], |it| {
-            matches!(it, Constraint::Ticket(_)) && it.attrs().get("ticket") == Some(ticket)
+        ["remove" | "delete", ticket, id] => delete_constraints_of(cib, &[id], |constraint| {
+            matches!(constraint, Constraint::Ticket(_))
+                && constraint.attrs().get("ticket") == Some(ticket)
         }),
         ["add", ticket, words @ ..] => {
             check_name(ticket)?;

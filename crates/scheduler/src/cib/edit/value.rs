@@ -57,7 +57,7 @@ impl ValueLocation<'_> {
             let pair = set
                 .pairs
                 .iter()
-                .find(|it| it.get("name") == Some(self.name))?;
+                .find(|pair| pair.get("name") == Some(self.name))?;
             Some(StoredValue {
                 id: pair.id().to_owned(),
                 set: set.attrs.id().to_owned(),

@@ -416,7 +416,9 @@ fn node_state<'a>(w: &mut Writer<'a>, status: &'a Status, state: &'a NodeState) 
     let unknown = w.has_unknown("lrm", "") || w.has_unknown("lrm_resources", "");
     if !state.history.is_empty() || unknown {
         w.element("lrm", "", &attrs, |w| {
-            w.section("lrm_resources", &state.history, |w, it| history(w, it));
+            w.section("lrm_resources", &state.history, |w, entry| {
+                history(w, entry);
+            });
         });
     }
 }

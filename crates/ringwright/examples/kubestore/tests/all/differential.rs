@@ -90,10 +90,10 @@ impl Generator {
         PbRangeRequest {
             key: self.key(),
             range_end: if self.one_in(3) { vec![0] } else { self.end() },
-            limit: self.sometimes(2, |it| it.rng.i64(-1..5)),
+            limit: self.sometimes(2, |random| random.rng.i64(-1..5)),
             revision: self.sometimes(3, Self::revision),
-            sort_order: self.sometimes(3, |it| it.rng.i32(0..3)),
-            sort_target: self.sometimes(3, |it| it.rng.i32(0..5)),
+            sort_order: self.sometimes(3, |random| random.rng.i32(0..3)),
+            sort_target: self.sometimes(3, |random| random.rng.i32(0..5)),
             serializable: false,
             keys_only: self.one_in(6),
             count_only: self.one_in(10),
@@ -172,7 +172,9 @@ impl Generator {
             };
             (0..count)
                 .map(operation)
-                .map(|it| PbTxnRequestOp { request: Some(it) })
+                .map(|inner| PbTxnRequestOp {
+                    request: Some(inner),
+                })
                 .collect()
         });
         PbTxnRequest {
@@ -205,10 +207,10 @@ macro_rules! responses {
 responses!(
     PbRangeResponse, PbPutResponse, PbDeleteResponse, PbTxnResponse, PbCompactionResponse, PbLeaseGrantResponse, PbLeaseRevokeResponse,
     PbLeaseKeepAliveResponse,
-    PbLeaseLeasesResponse => |it: &mut PbLeaseLeasesResponse| it.leases.sort_by_key(|it| it.id),
-    PbLeaseTimeToLiveResponse => |it: &mut PbLeaseTimeToLiveResponse| {
-        it.keys.sort();
-        it.ttl = it.ttl.signum();
+    PbLeaseLeasesResponse => |response: &mut PbLeaseLeasesResponse| response.leases.sort_by_key(|lease| lease.id),
+    PbLeaseTimeToLiveResponse => |response: &mut PbLeaseTimeToLiveResponse| {
+        response.keys.sort();
+        response.ttl = response.ttl.signum();
     }
 );
 
@@ -240,7 +242,7 @@ async fn call<In: Message + 'static, Out: Response>(
     .await
     .unwrap();
     let mut response = result
-        .map_err(|it| (it.code(), it.message().to_owned()))?
+        .map_err(|status| (status.code(), status.message().to_owned()))?
         .into_inner();
     response.normalize();
     Ok(response)
@@ -287,7 +289,7 @@ impl Watches {
             responses,
             received: BTreeMap::new(),
         };
-        watches.until(|it| it.created).await;
+        watches.until(|response| response.created).await;
         watches
     }
 
@@ -312,7 +314,7 @@ impl Watches {
                     response
                         .events
                         .into_iter()
-                        .map(|it| Received::Event(Box::new(it))),
+                        .map(|event| Received::Event(Box::new(event))),
                 );
             }
             if is_last {
@@ -391,7 +393,13 @@ impl Comparison {
         );
         *self
             .outcomes
-            .entry(expected.as_ref().err().map_or(name, |it| &it.1).into())
+            .entry(
+                expected
+                    .as_ref()
+                    .err()
+                    .map_or(name, |error| &error.1)
+                    .into(),
+            )
             .or_default() += 1;
         let mut response = expected.ok()?;
         self.generator.revision = response.normalize();
@@ -421,19 +429,19 @@ impl Comparison {
                 .requests
                 .send(create(MARKER.into(), Vec::new(), past, &[], false))
                 .unwrap();
-            id = watches.until(|it| it.created).await;
-            watches.until(|it| it.watch_id == id).await;
+            id = watches.until(|response| response.created).await;
+            watches.until(|response| response.watch_id == id).await;
         }
         self.put_marker().await;
         for watches in &mut self.watches {
-            watches.until(|it| it.watch_id == id).await;
+            watches.until(|response| response.watch_id == id).await;
             watches.cancel(id);
-            watches.until(|it| it.watch_id == id).await;
+            watches.until(|response| response.watch_id == id).await;
         }
         let [expected, received] = self
             .watches
             .each_mut()
-            .map(|it| std::mem::take(&mut it.received));
+            .map(|watches| std::mem::take(&mut watches.received));
         assert_eq!(
             Vec::from_iter(received.keys()),
             Vec::from_iter(expected.keys()),
@@ -462,7 +470,7 @@ impl Comparison {
         let random = &mut self.generator;
         let mut start = random.sometimes(2, Generator::revision);
         start += i64::from(loses_compacted_deletions && start == self.compacted);
-        let filters = random.sometimes(4, |it| vec![it.rng.i32(0..2)]);
+        let filters = random.sometimes(4, |random| vec![random.rng.i32(0..2)]);
         let request = create(
             random.key(),
             random.end(),
@@ -473,13 +481,15 @@ impl Comparison {
         let mut id = 0;
         for watches in &mut self.watches {
             watches.requests.send(request.clone()).unwrap();
-            id = watches.until(|it| it.created).await;
+            id = watches.until(|response| response.created).await;
         }
         self.ids.push(id);
         self.compare_watches().await;
         if self.ids.len() > 8 {
             let oldest = self.ids.remove(0);
-            self.watches.iter().for_each(|it| it.cancel(oldest));
+            self.watches
+                .iter()
+                .for_each(|watches| watches.cancel(oldest));
             self.compare_watches().await;
         }
     }
@@ -556,7 +566,7 @@ impl Comparison {
 }
 
 fn setting(name: &str, default: u64) -> u64 {
-    std::env::var(name).map_or(default, |it| it.parse().unwrap())
+    std::env::var(name).map_or(default, |text| text.parse().unwrap())
 }
 
 fn start_etcd(cluster: &Cluster) -> Process {
@@ -596,7 +606,10 @@ async fn kubestore_answers_as_etcd_does() {
     let version = status.split(", ").nth(2).unwrap();
     // Before 3.4.34 and 3.5.16, a watch that starts at the compacted revision misses that
     // revision's deletions.
-    let numbers: Vec<u32> = version.split('.').map(|it| it.parse().unwrap()).collect();
+    let numbers: Vec<u32> = version
+        .split('.')
+        .map(|part| part.parse().unwrap())
+        .collect();
     let loses_compacted_deletions = numbers < vec![3, 5, 16];
 
     let (etcd, mut members) = (connect(&cluster.address(9)).await, Vec::new());

@@ -24,12 +24,14 @@ fn keys_watches_and_leases_outlast_the_loss_of_members() {
     (1..=3).for_each(|id| cluster.start(id));
     (1..=3).for_each(|id| cluster.until_ready(id));
     let [first, second, third] = [1, 2, 3].map(|id| cluster.address(id));
-    cluster.until(&first, "put kept 1", |it| it == "OK\n");
+    cluster.until(&first, "put kept 1", |output| output == "OK\n");
     let granted = cluster.until(&second, "lease grant 10", |_| true);
     let lease = granted.split(' ').nth(1).unwrap();
-    cluster.until(&second, &format!("put leased 2 --lease {lease}"), |it| {
-        it == "OK\n"
-    });
+    cluster.until(
+        &second,
+        &format!("put leased 2 --lease {lease}"),
+        |output| output == "OK\n",
+    );
     cluster.kill(1);
 
     // The lease expires although the member that was the first sequencer is gone.
@@ -85,7 +87,7 @@ fn with_tls_only_clients_with_a_signed_certificate_are_served() {
     cluster.until(
         &secure,
         "--cacert ca.crt --cert client.crt --key client.key put key 1",
-        |it| it == "OK\n",
+        |output| output == "OK\n",
     );
     for (address, words) in [
         (
@@ -122,8 +124,8 @@ fn the_checks_of_kubeadm_and_etcdctl_tell_the_truth() {
         "a member takes clients before it is ready"
     );
     (2..=3).for_each(|id| cluster.start(id));
-    cluster.until(&address, "member list", |it| {
-        it.matches("http://").count() == 3
+    cluster.until(&address, "member list", |output| {
+        output.matches("http://").count() == 3
     });
     cluster.until(&address, "endpoint health", |_| true);
     cluster.until(&address, "alarm list", str::is_empty);
@@ -155,8 +157,12 @@ fn a_member_refuses_huge_reads_in_a_write_and_notices_damage() {
     let mut cluster = Cluster::new(4);
     (1..=3).for_each(|id| cluster.start(id));
     let (address, value) = (cluster.address(1), "x".repeat(100_000));
-    cluster.until(&address, &format!("put big {value}"), |it| it == "OK\n");
-    cluster.until(&address, &format!("put big2 {value}"), |it| it == "OK\n");
+    cluster.until(&address, &format!("put big {value}"), |output| {
+        output == "OK\n"
+    });
+    cluster.until(&address, &format!("put big2 {value}"), |output| {
+        output == "OK\n"
+    });
     std::fs::write(
         cluster.path("txn"),
         format!("\nput other 1\n{}\n\n", "get --prefix big\n".repeat(100)),
@@ -178,8 +184,8 @@ fn a_member_refuses_huge_reads_in_a_write_and_notices_damage() {
     // After a clean shutdown, redb has no reason of its own to check the file.
     cluster.stop(1);
     cluster.start(1);
-    cluster.until(&address, "get big --print-value-only", |it| {
-        it.trim() == value
+    cluster.until(&address, "get big --print-value-only", |output| {
+        output.trim() == value
     });
     cluster.stop(1);
     let database = std::fs::read(cluster.path("1/keys.redb")).unwrap();

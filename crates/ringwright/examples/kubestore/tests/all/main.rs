@@ -128,8 +128,8 @@ impl Cluster {
     /// Waits until a member serves reads, and has its vote.
     fn until_ready(&self, id: usize) {
         self.until(&self.address(id), "get key", |_| true);
-        self.until(&self.address(id), "endpoint status -w json", |it| {
-            !it.contains("isLearner")
+        self.until(&self.address(id), "endpoint status -w json", |output| {
+            !output.contains("isLearner")
         });
     }
 }
