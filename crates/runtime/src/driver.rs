@@ -57,7 +57,6 @@ const WORK_TIME_MAX: Duration = Duration::from_millis(1);
 
 /// The event loop around a node. See [`Launch`].
 pub(crate) struct Driver<T: Transport> {
-    /// The node's clock.
     clock: Clock,
     /// The parts of the node; `None` once the node has started.
     setup: Option<Setup>,
@@ -179,6 +178,8 @@ impl<T: Transport> Driver<T> {
         self.log.end();
         self.record_requests();
         if let Some(journal) = &mut self.journal {
+            // A failed store ends the node in the middle of its outputs. A checkpoint there would
+            // have a digest that no replay arrives at.
             let settled = !matches!(ended, Ended::Store(_));
             journal.end(self.clock.now(), &ended.to_string(), settled);
         }
@@ -235,6 +236,8 @@ impl<T: Transport> Driver<T> {
     async fn wait(&mut self) -> Wakeup {
         let deadline = self.deadline();
         let has_node = self.node.is_some();
+        // While the send queue is full, new requests stay in their bounded channel, which makes the
+        // senders wait. Control requests have their own channel and are still answered.
         let accepts_requests =
             self.has_handles && !self.leaving && has_node && self.blocked_requests.is_empty();
         let receives = self.consecutive_batches < CONSECUTIVE_BATCHES_MAX;
@@ -252,6 +255,8 @@ impl<T: Transport> Driver<T> {
             () = program_work(&mut self.program), if has_node => Wakeup::Time,
             request = self.inbox.requests.recv(), if accepts_requests => Wakeup::Request(request),
             () = coordination_work(&mut self.coordination), if has_node => Wakeup::Time,
+            // A turn without receiving must not sleep, because datagrams may be waiting. It only
+            // yields, so that the branches above and other tasks get their chance.
             () = self.alarm.sleep_until(deadline), if receives => Wakeup::Time,
             () = yield_now(), if !receives => Wakeup::Time,
         };
@@ -373,6 +378,8 @@ impl<T: Transport> Driver<T> {
                 self.start_node()?;
             }
             Err(error) => {
+                // The pause is only zero at the first attempt, so a lasting failure is reported
+                // once.
                 if self.bind_pause.is_zero() {
                     warn!("cannot bind the socket: {error}; retrying");
                     self.record_host_event(|| HostEvent::NotBound(error.to_string()));
@@ -431,6 +438,8 @@ impl<T: Transport> Driver<T> {
             self.clock.now(),
             self.node.as_mut().expect("it has a timer"),
         );
+        // While knet has unread datagrams, the pongs that its timers wait for may be among them.
+        // Firing those timers now would take working links down.
         if !self
             .link_sockets
             .as_ref()

@@ -30,7 +30,6 @@ pub enum NodeEvent {
 /// The event loop's end of the feed.
 #[derive(Clone, Debug)]
 pub(crate) struct Feed {
-    /// The channel with all events.
     whole: broadcast::Sender<NodeEvent>,
     /// The channel with all events except those of process groups, whose many messages would make a
     /// slow reader miss the rare other events.
@@ -41,15 +40,12 @@ pub(crate) struct Feed {
 /// however many handles exist.
 #[derive(Clone, Debug)]
 pub(crate) struct Source {
-    /// See [`Source::all_events`].
     whole: broadcast::WeakSender<NodeEvent>,
-    /// See [`Source::selected_events`].
     events: broadcast::WeakSender<NodeEvent>,
 }
 
 /// Reads a node's events, or one kind of them, from the moment the reader was created.
 pub struct Reader<T> {
-    /// The subscription to the feed.
     feed: broadcast::Receiver<NodeEvent>,
     /// Converts an event to this reader's type, or returns `None` to skip it.
     pick: fn(NodeEvent) -> Option<T>,
@@ -137,6 +133,7 @@ impl Feed {
     }
 
     pub(crate) fn send_group(&self, event: &group::Event) {
+        // Most programs have no reader of all events, and then no message needs to be cloned.
         if self.whole.receiver_count() > 0 {
             let _ = self.whole.send(NodeEvent::Group(event.clone()));
         }

@@ -169,11 +169,12 @@ pub fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
     disk().map_or_else(|| private_files::read(path), |disk| Ok(disk.read(path)))
 }
 
-/// Reads a configuration file. A simulated machine looks on its own disk first. It may then read a
-/// real file, which a test has brought along, but never a file in the real `/etc`.
+/// Reads a configuration file. A simulated machine looks on its own disk first.
 pub fn read_configuration(path: &Path) -> io::Result<Vec<u8>> {
     match disk().map(|disk| disk.read(path)) {
         Some(Some(bytes)) => Ok(bytes),
+        // A test may bring a real file along, but must not depend on the configuration of the
+        // machine that runs it.
         Some(None) if path.starts_with("/etc") => Err(io::Error::new(
             io::ErrorKind::NotFound,
             "the simulated disk has no such file, and a simulation doesn't read the real /etc",
@@ -229,6 +230,8 @@ pub fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Result<File
 
 /// Atomically makes `copy` a second name for the current content of `path`, if `path` exists.
 pub fn keep_copy(path: &Path, copy: &Path) -> io::Result<()> {
+    // A hard link can't replace an existing name, so it is made under a temporary name and then
+    // renamed.
     let linked = copy.with_extension("new");
     let keep = || {
         remove(&linked)?;

@@ -55,15 +55,11 @@ pub enum RequestError {
 /// methods document what a dropped future leaves behind.
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
-    /// This node's id.
     pub(crate) me: NodeId,
-    /// The node's clock.
     pub(crate) clock: Clock,
-    /// The channels to the event loop.
     pub(crate) outbox: Outbox,
     /// Creates readers of the node's events.
     pub(crate) feed: Source,
-    /// The node's members and placement.
     pub(crate) news: News,
     /// The directory for stored state, which is also the default directory for replicas.
     pub(crate) directory: Option<Arc<std::path::Path>>,
@@ -151,6 +147,8 @@ impl NodeHandle {
     ) -> Result<GroupSession, RequestError> {
         static SESSIONS: AtomicU32 = AtomicU32::new(0);
         let pid = match crate::host::simulated() {
+            // A simulation must repeat exactly, so it can use neither the real process id nor a
+            // counter that all tests of the process share.
             Some(host) => u32::try_from(host.random() >> 33).unwrap_or(1),
             None => std::process::id().wrapping_add(SESSIONS.fetch_add(1, Ordering::Relaxed)),
         };
@@ -423,6 +421,7 @@ impl NodeHandle {
         let mut ended = self.ended.clone();
         match ended.wait_for(Option::is_some).await {
             Ok(ended) => ended.clone().unwrap_or(Ended::Aborted),
+            // The loop's task was dropped or has panicked before it could give a reason.
             Err(_) => Ended::Aborted,
         }
     }

@@ -34,7 +34,6 @@ const NOTICE_TIME: Duration = Duration::from_millis(100);
 
 /// How an event is logged: its level, and the limit for similar events.
 struct Style {
-    /// The log level.
     level: Level,
     /// The name of the event's kind. Events of the same kind are summarised together. It is empty
     /// if every event is logged.
@@ -177,6 +176,8 @@ fn write(level: Level, text: &str) {
 fn style(event: &Event) -> Option<Style> {
     Some(match event {
         Event::Ring(event) => return ring_style(event),
+        // A regular configuration follows with its own line, so the transitional one only matters
+        // if it names lost nodes.
         Event::Transitional(Configuration { left, .. }) if left.is_empty() => return None,
         Event::Transitional(_) => Style::new(Level::WARN, "left", CHANGE_LINES),
         Event::Regular(_) => Style::new(Level::INFO, "ring", CHANGE_LINES),

@@ -117,13 +117,9 @@ impl News {
 /// The loop's ends of the channels.
 #[derive(Debug, Default)]
 pub(crate) struct Publisher {
-    /// See [`News::history`].
     history: watch::Sender<History>,
-    /// See [`News::members`].
     members: watch::Sender<Members>,
-    /// See [`News::peers`].
     peers: watch::Sender<Option<PeerList>>,
-    /// See [`News::placement`].
     #[cfg(feature = "resources")]
     placement: watch::Sender<Placement>,
 }
@@ -168,6 +164,7 @@ impl Publisher {
             Event::Placement(placement) => {
                 let before = self.placement.send_replace(placement.clone());
                 // The facade can't drop the gauges of a withdrawn resource, so they become zero.
+                // The id 0 is no node's, so both gauges of each resource come out as 0.
                 let gone = gauges_of_placement(NodeId(0), &before).filter(|(_, resource, _)| {
                     resource
                         .as_ref()

@@ -21,6 +21,7 @@ pub(crate) fn open_data_directory(directory: &Path) -> io::Result<()> {
     static WARNING: Once = Once::new();
     let found = create_durably(directory).and_then(|()| fs::metadata(directory));
     let access = platform::access(&found.map_err(|error| with_path(directory, &error))?);
+    // In a sticky directory such as `/tmp`, other users can add files but can't replace ours.
     if access.is_world_writable && !access.is_sticky {
         let shown = directory.display();
         WARNING.call_once(|| {
@@ -167,6 +168,8 @@ pub(crate) fn replace(directory: &Path, path: &Path, content: &[u8]) -> io::Resu
     let write = || {
         // Open the directory first, so that running out of descriptors leaves nothing half done.
         let opened = platform::open_directory(directory)?;
+        // A crash may have left the temporary file. It is removed instead of being reused, so that
+        // the new file is certain to have our owner and mode.
         ignore_missing(fs::remove_file(&new))?;
         let mut options = platform::private_options();
         let options = options.write(true).create_new(true);

@@ -36,11 +36,9 @@ impl<L> Default for Repeats<L> {
 /// Summary of suppressed lines.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Summary<L> {
-    /// How many lines were suppressed.
     pub(crate) count: u64,
     /// The time in which they occurred.
     pub(crate) time: Duration,
-    /// The last suppressed line.
     pub(crate) last: L,
 }
 

@@ -36,7 +36,6 @@ pub enum SendError {
 pub struct GroupSender {
     /// The node, which keeps running while this handle exists.
     node: NodeHandle,
-    /// The process and its group.
     member: Member,
     /// The state shared with the event loop, which says whether the session has ended.
     shared: Arc<Shared>,
@@ -91,6 +90,8 @@ impl GroupSender {
         if let Some(ended) = self.shared.ended.get() {
             return Err(SendError::Ended(ended.clone()));
         }
+        // A long payload also needs a permit, which bounds the bytes in the queue, so it always
+        // takes the slow path.
         if payload.len() <= LONG_PAYLOAD
             && let Ok(slot) = self.node.outbox.requests.try_reserve()
         {
@@ -135,7 +136,6 @@ impl GroupSender {
 /// Dropping it leaves the group. The node keeps running as long as there is a session.
 #[derive(Debug)]
 pub struct GroupSession {
-    /// The sending half.
     sender: GroupSender,
     /// The batches of events from the event loop.
     deliveries: mpsc::UnboundedReceiver<Delivery>,

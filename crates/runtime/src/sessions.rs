@@ -45,7 +45,6 @@ pub enum SessionEnded {
 /// A local process in a group.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Member {
-    /// The group's name.
     pub(crate) group: GroupName,
     /// The process id within this node.
     pub(crate) pid: u32,
@@ -54,7 +53,6 @@ pub(crate) struct Member {
 /// The notice that the program has dropped a session.
 #[derive(Debug)]
 pub(crate) struct SessionDropped {
-    /// The session's process and group.
     pub(crate) member: Member,
     /// The session's shared state. Its address distinguishes the session from a later session of
     /// the same process.
@@ -73,9 +71,7 @@ pub(crate) struct Delivery {
 /// The loop's end of a session's queue.
 #[derive(Clone, Debug)]
 pub(crate) struct Mailbox {
-    /// The channel to the session.
     deliveries: mpsc::UnboundedSender<Delivery>,
-    /// The state shared with the session.
     shared: Arc<Shared>,
 }
 
@@ -126,9 +122,7 @@ impl Mailbox {
 /// The event loop's state for one session.
 #[derive(Debug)]
 struct Session {
-    /// The session's process id.
     pid: u32,
-    /// The queue to the session.
     mailbox: Mailbox,
     /// True once the session's own join was delivered: it receives events from then on.
     joined: bool,
@@ -189,9 +183,7 @@ fn joins_and_leaves(event: &Event, own: Process) -> (bool, bool) {
 /// The local sessions.
 #[derive(Debug)]
 pub(crate) struct Sessions {
-    /// This node's id.
     me: NodeId,
-    /// The sessions in each group.
     by_group: VecMap<GroupName, Vec<Session>>,
     /// True if a session has unsent events.
     unflushed: bool,
@@ -256,6 +248,8 @@ impl Sessions {
         for (session, event) in sessions.iter_mut().zip(events) {
             let (node, pid) = (self.me, session.pid);
             let (joins, leaves) = joins_and_leaves(&event, Process { node, pid });
+            // A session's events begin with its own join. Earlier events of the group were ordered
+            // before the process became a member.
             session.joined |= joins;
             if !session.is_listening() {
                 continue;
@@ -289,6 +283,7 @@ impl Sessions {
 
     fn end(&mut self, member: &Member, why: SessionEnded) {
         if let Some(mut session) = self.take(member, |_| true) {
+            // The session still gets the events up to its end, such as the membership without it.
             session.flush();
             session.mailbox.end(why);
         }

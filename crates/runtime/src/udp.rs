@@ -138,9 +138,7 @@ pub struct UdpSocket {
 /// The sockets of one of the two transports.
 #[derive(Debug)]
 enum Kind {
-    /// The transport `udpu`.
     Unicast(Box<Unicast>),
-    /// The transport `udp`.
     Multicast(Box<Multicast>),
 }
 
@@ -165,6 +163,8 @@ impl Socket for UdpSocket {
         tokio::select! {
             biased;
             received = self.kind.receive(&self.udp, batch) => received,
+            // An answer to a ping wakes the loop with an empty batch. The loop then fetches the
+            // answer through `link_hint`.
             () = self.echo.ready() => Ok(()),
         }
     }

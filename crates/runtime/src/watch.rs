@@ -92,7 +92,6 @@ impl<T> Sender<T> {
 pub struct Receiver<T> {
     /// The value, and the version that this receiver has seen.
     value: watch::Receiver<T>,
-    /// The waiting tasks.
     waiting: Arc<Notify>,
 }
 
@@ -144,6 +143,8 @@ impl<T> Receiver<T> {
         // A loop around this call must let other tasks run, even if the call never has to wait.
         tokio::task::coop::consume_budget().await;
         loop {
+            // The future is created before the check, so that a change between the check and the
+            // wait still wakes it.
             let woken = self.waiting.notified();
             // This comes first, or a last value that arrives between the two checks would be
             // missed.

@@ -21,7 +21,7 @@ impl<T: Transport> Driver<T> {
         loop {
             while let Some(input) = self
                 .coordination()
-                .and_then(|(coordinator, node)| coordinator.next_input(node))
+                .and_then(|(runner, node)| runner.next_input(node))
             {
                 let result = self.feed(Request::Coordination(Box::new(input)));
                 if let Some(((runner, node), result)) = self.coordination().zip(result) {

@@ -25,6 +25,8 @@ impl<T: Transport> Driver<T> {
             unreachable!("only knet has links");
         };
         let now = self.clock.now();
+        // The links are created once, with the node. They outlive their sockets, so after a rebind
+        // they are only resumed.
         if let Some(setup) = &mut self.setup {
             setup.links = Some(knet.start_links(now)?);
         }

@@ -35,7 +35,8 @@ impl<T: Transport> Driver<T> {
             {
                 journal.output(&effect);
             }
-            // Consecutive datagrams are sent together.
+            // Consecutive datagrams are sent together. Any other output sends them first, so that
+            // they keep their place in the order and don't wait for the disk or for a session.
             let is_datagram = matches!(
                 output,
                 Output::Transmit(_)
@@ -61,6 +62,8 @@ impl<T: Transport> Driver<T> {
                 Output::Unstable(effect) => self.on_effect(effect),
                 Output::Drain => self.drain(),
                 Output::Ping(peer) => self.ping(peer),
+                // The node's output doesn't say why it has left. Any cause other than a handle's
+                // request was recorded when its event came.
                 Output::Left => return Err(self.reason.take().unwrap_or(Ended::Left)),
                 Output::Run { .. } | Output::Lease { .. } | Output::Event(_) => {
                     if let Output::Event(event) = &output {
@@ -141,6 +144,8 @@ impl<T: Transport> Driver<T> {
     fn deliver(&mut self, event: group::Event) -> bool {
         self.feed.send_group(&event);
         self.unyielded_deliveries += 1 + payload_len(&event) / 4096;
+        // These sessions have overflowed their queues. The rest of the group sees their processes
+        // as dead.
         for member in self.sessions.deliver(event) {
             self.on_request(SessionRequest::Leave { member, died: true });
         }
@@ -185,7 +190,7 @@ impl<T: Transport> Driver<T> {
         }
     }
 
-    /// Sends the queued datagrams. A failure is counted, and logged at most every 10 s.
+    /// Sends the queued datagrams.
     async fn send_queued(&mut self) {
         let clock = self.clock;
         let sent = if let Some(socket) = &mut self.socket {
@@ -202,6 +207,7 @@ impl<T: Transport> Driver<T> {
             Err(_) => self.failed_sends.saturating_add(1),
         };
         if let Err(error) = sent {
+            // A broken network fails each send, so the log gets one line per period.
             let now = time::Instant::now();
             if self
                 .unsent_logged

@@ -19,7 +19,6 @@ pub fn peer_file(directory: &Path) -> PathBuf {
 /// Carries out one [`Output::Store`](ringwright_node::Output::Store) at a time.
 #[derive(Default)]
 pub(super) struct PeerFileWriter {
-    /// The node's directory.
     directory: Option<Arc<Path>>,
     /// The bytes that aren't durable yet.
     bytes: Option<Arc<[u8]>>,
@@ -58,12 +57,16 @@ impl PeerFileWriter {
             let attempt = || -> BoxFuture<'static, _> {
                 Box::pin(async { host::on_disk(write).await.flatten() })
             };
+            // The attempt is kept in `self`, because the loop drops this future whenever something
+            // else wakes it. The next call then resumes the same write.
             let result = self.writing.get_or_insert_with(attempt).await;
             self.writing = None;
             let Err(why) = result else { break };
             if self.failures == 0 {
                 error!("cannot store the list of nodes: {why}; until then, the list can't change");
             }
+            // The cap keeps the shift from overflowing. The pause has reached its maximum long
+            // before.
             let pause = STORE_PAUSES.0 * (1 << self.failures.min(16));
             self.pause = Some(Box::pin(sleep(pause.min(STORE_PAUSES.1))));
             self.failures = self.failures.saturating_add(1);

@@ -201,6 +201,8 @@ impl<T: Transport> Driver<T> {
         }
         if !self.leaving {
             info!("leaving the cluster");
+            // Messages that were sent before the order to leave must still go out, but the loop
+            // accepts no requests once `leaving` is set.
             self.take_all_pending();
             self.leaving = true;
         }
@@ -209,8 +211,12 @@ impl<T: Transport> Driver<T> {
 
     /// Makes the process of a dropped session leave its group.
     pub(super) fn on_dropped(&mut self, dropped: SessionDropped) {
+        // The notice has a channel of its own, so it may overtake the session's join or its last
+        // messages.
         self.take_all_pending();
         if self.sessions.remove(&dropped) {
+            // A detached session stands for another program. If it is dropped without having left,
+            // that program has died.
             let died = dropped.shared.detached.load(Ordering::Relaxed);
             let member = dropped.member;
             self.on_request(SessionRequest::Leave { member, died });
@@ -290,6 +296,8 @@ impl<T: Transport> Driver<T> {
                             permit,
                         });
                     }
+                    // The sender has already been told `Ok`, so there is no caller to return the
+                    // error to.
                     Err(rejected) => debug!("process {}: message not sent: {rejected}", member.pid),
                     Ok(()) => {}
                 }

@@ -45,11 +45,9 @@ pub enum StartError {
 pub struct Launch {
     /// The node's parts. Its configuration has been checked.
     setup: Setup,
-    /// Keeps state across restarts.
     store: Box<dyn DynStore>,
     /// The store's directory, which is the default for replicas.
     directory: Option<Arc<Path>>,
-    /// Runs resources, if the node has any.
     resources: Option<Box<dyn ResourceRunner>>,
     /// Runs the program's own resources, if it has any.
     program: Option<Box<dyn Program>>,

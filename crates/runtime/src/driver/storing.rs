@@ -92,6 +92,7 @@ impl StableSaver {
                 }
                 let pause = retry.map_or(STORE_PAUSES.0, |(_, pause)| pause);
                 self.retry = Some((Instant::now() + pause, (pause * 2).min(STORE_PAUSES.1)));
+                // Retry this state, unless a newer state has arrived meanwhile and supersedes it.
                 self.next.get_or_insert(stable);
             }
         }
@@ -114,6 +115,8 @@ impl<T: Transport> Driver<T> {
             let wakeup = tokio::select! {
                 biased;
                 result = self.saver.attempt(&self.store) => Ok(result),
+                // Control requests are only read after a failure. With a working disk the pause is
+                // short, and they simply wait in their channel.
                 control = self.inbox.control.recv(), if failure.is_some() => Err(control),
             };
             self.swap_with_slot();
@@ -121,6 +124,8 @@ impl<T: Transport> Driver<T> {
                 Ok(result) => {
                     failure = result.err().map(Arc::new);
                     match &failure {
+                        // A node that is leaving doesn't wait for a broken disk. `None` ends it
+                        // below, like an order to leave.
                         Some(_) if self.leaving || !self.has_handles => None,
                         _ => continue,
                     }
@@ -135,7 +140,11 @@ impl<T: Transport> Driver<T> {
                     query @ Some(Control::Query(_) | Control::Counters(_) | Control::Statistics(_)),
                     _,
                 ) => self.on_control(query)?,
+                // Direct datagrams may be lost, so they aren't collected during a pause of unknown
+                // length.
                 (Some(Control::Direct(_)), _) => {}
+                // The other requests may give the node inputs, which must wait until the state is
+                // durable.
                 (other, _) => waiting.extend(other),
             }
         }

@@ -15,7 +15,6 @@ use crate::host;
 /// The runtime on which a node's tasks run. If it has a thread of its own, dropping this value ends
 /// the thread and drops the remaining tasks.
 pub struct NodeThread {
-    /// The runtime for the node's tasks.
     runtime: Handle,
     /// Keeps the thread running; `None` if the runtime is the caller's.
     _keeps_running: Option<oneshot::Sender<Infallible>>,

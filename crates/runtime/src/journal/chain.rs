@@ -75,6 +75,8 @@ impl Chain {
         let Some((&stored, body)) = body.split_first() else {
             return Found::Torn;
         };
+        // The header has its own check byte. Otherwise a damaged length could point past the end of
+        // the file, and pass for a torn record.
         if stored != check(&rest[..header]) || len > BODY_MAX {
             return if stored == 0 && is_all_zero(body) {
                 Found::Torn

@@ -49,6 +49,7 @@ impl References {
 
 /// Returns the index of the reference for a short datagram's type.
 fn slot(datagram: &[u8]) -> Option<usize> {
+    // The fourth byte of a totem frame is its message type.
     let kind = *datagram.get(3)?;
     (datagram.len() <= LEN_MAX).then_some(usize::from(kind & 7))
 }

@@ -61,7 +61,6 @@ pub(super) struct Files {
     commands: Option<Sender<Command>>,
     /// Disconnects when the thread has ended.
     done: Receiver<()>,
-    /// The state shared with the thread.
     shared: Arc<Shared>,
 }
 
@@ -238,10 +237,12 @@ fn rotate(path: &Path) -> io::Result<u64> {
     };
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
+    // The earlier process has ended before it wrote anything, so there is nothing to keep.
     if bytes.is_empty() {
         fs::remove_file(path)?;
         return Ok(last + 1);
     }
+    // A mistyped path must not get an unrelated file renamed, and later deleted as an old part.
     if !bytes.starts_with(MAGIC.as_bytes()) {
         return Err(io::Error::other("the existing file is not a journal"));
     }
@@ -284,6 +285,7 @@ fn rotated(path: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
         let number = file_name.to_str().and_then(|file| {
             let number = file.strip_prefix(name.as_ref())?.strip_prefix('.')?;
             let number: u64 = number.parse().ok()?;
+            // `parse` also accepts forms such as `07` and `+7`, which aren't names of parts.
             (file == format!("{name}.{number}")).then_some(number)
         });
         if let Some(number) = number {

@@ -33,14 +33,12 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 /// keeps running.
 #[derive(Debug)]
 pub struct Journal {
-    /// The handle to the thread that writes the files.
     files: Files,
     /// The limit for all parts together, in bytes.
     size: u64,
     /// When this journal was created, in nanoseconds since 1970. It identifies this run in the head
     /// of each part.
     life: u64,
-    /// The number of the next part.
     number: u64,
     /// The part that is being written; `None` while inputs are being skipped because the disk is
     /// too slow.
@@ -192,6 +190,8 @@ impl Recorder for Journal {
 
     fn end_turn(&mut self, node: Option<&Stack>, counters: Counters) {
         self.counters = counters;
+        // Inputs are being skipped. A new part begins with a snapshot, which may be large, so it
+        // waits until the queue has room to spare.
         if self.part.is_none() {
             if self.started && self.files.is_half_empty() {
                 self.begin_part(node);
@@ -203,6 +203,8 @@ impl Recorder for Journal {
         }
         self.flush();
         let written = self.part.as_ref().map_or(0, PartWriter::written);
+        // The opening doesn't count. Otherwise a snapshot of that size would begin a new part in
+        // each turn.
         if written.saturating_sub(self.opening_len) >= self.size / PARTS && node.is_some() {
             self.checkpoint();
             self.flush();

@@ -67,7 +67,6 @@ pub(super) struct Ports {
     /// The socket that the program has given for link 0. That socket keeps its port, so it is also
     /// used again after a failure.
     given: Option<UdpSocket>,
-    /// When to retry binding.
     retry: Option<Instant>,
     /// The counters of closed sockets.
     counters: Counters,
@@ -97,6 +96,8 @@ impl Ports {
                 failed.push((link, error));
             }
         }
+        // One working link is enough for the node to start. The other links are retried in the
+        // background.
         if ports.ends.iter().all(|end| end.port.is_none()) {
             let first = failed.into_iter().next();
             return Err(first.map_or_else(
@@ -143,6 +144,8 @@ impl Ports {
 
     fn close(&mut self, link: u8) {
         let end = &mut self.ends[usize::from(link)];
+        // The ICMP socket is bound to the link's address too, so it is closed with the link's
+        // socket.
         end.echo = Echo::default();
         if let Some(port) = end.port.take() {
             self.counters += port.counters;

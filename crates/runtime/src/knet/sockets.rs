@@ -47,13 +47,10 @@ type Path = (u8, SocketAddr, PacketType);
 /// The open sockets of a [`KnetTransport`].
 #[derive(Debug)]
 pub struct LinkSockets {
-    /// The UDP sockets.
     ports: Ports,
     /// Keeps other nodes from using the socket that the program has given to this node.
     pub given_socket: Option<OwnedMutexGuard<UdpSocket>>,
-    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
-    /// Datagrams to send.
     outgoing: Vec<(Path, Bytes)>,
     /// The length of the frames in `outgoing`, in bytes.
     frame_bytes: usize,
@@ -70,9 +67,7 @@ pub struct LinkSockets {
 /// Measures how long some calls of the node take.
 #[derive(Debug, Default)]
 struct Sampler {
-    /// The number of calls so far.
     calls: u64,
-    /// The measured times.
     measured: KnetStatistics,
 }
 
@@ -143,6 +138,7 @@ impl LinkSockets {
 
     /// Waits until [`Self::read`] or [`Self::next_pong`] has work. Cancel safe.
     pub(crate) async fn ready(&mut self) {
+        // If the last read has left datagrams behind, there is work without waiting.
         if self.consecutive_batches == 0 {
             self.ports.ready().await;
         }
@@ -249,6 +245,8 @@ impl LinkSockets {
         let mut rest = &self.outgoing[..];
         while let Some(&((link, to, kind), _)) = rest.first() {
             let Some(port) = &mut self.ports.ends[usize::from(link)].port else {
+                // This link has no socket at the moment, so its datagrams are lost. They are
+                // adjacent, because they are sorted by link.
                 let others = rest.iter().position(|((other, ..), _)| *other != link);
                 rest = &rest[others.unwrap_or(rest.len())..];
                 continue;
@@ -373,13 +371,9 @@ fn read_port(
 /// even with the smallest MTU, and shorter datagrams hardly fill a queue.
 const FRAGMENT_MIN: usize = 400;
 
-/// Sorts the datagrams by destination, so that one system call can send several of them. The
-/// protocol rotates which node gets the first copy of a long message, and that node stays first.
-///
-/// With `end_with_token`, the token stays last. If it overtook the messages for other nodes, flow
-/// control wouldn't see the queue on a narrow uplink. The messages for the token's receiver
-/// normally go just before the token. They don't when it is that node's turn to be first in a
-/// burst, because a short queue would otherwise drop that node's copies every time.
+/// Sorts the datagrams by destination, so that one system call can send several of them. With
+/// `end_with_token`, the token stays last: if it overtook the messages for other nodes, flow
+/// control wouldn't see the queue on a narrow uplink.
 fn sort_by_destination<A: Copy + Ord>(
     outgoing: &mut [((u8, A, PacketType), Bytes)],
     end_with_token: bool,
@@ -389,12 +383,17 @@ fn sort_by_destination<A: Copy + Ord>(
         .rposition(|((.., kind), _)| *kind == PacketType::Data);
     let token = token.filter(|_| end_with_token);
     let mut last = token.map(|index| outgoing[index].0.1);
+    // The protocol rotates which node gets the first copy of a long message, and that node stays
+    // first. `max_by_key` returns the last of equal elements, hence the reversal.
     let longest = outgoing.iter().rev().max_by_key(|(_, bytes)| bytes.len());
     let first = longest.map(|((_, to, _), _)| *to);
     let mut burst = outgoing
         .iter()
         .filter(|((_, to, _), bytes)| Some(*to) == first && bytes.len() >= FRAGMENT_MIN);
     let mut end = outgoing.len();
+    // The messages for the token's receiver normally go just before the token. They don't when it
+    // is that node's turn to be first in a burst, because a short queue would otherwise drop that
+    // node's copies every time.
     if let Some(token) = token.filter(|_| first == last && burst.nth(1).is_some()) {
         // With several active links, each has a copy of the token.
         let is_copy = |(_, bytes): &&(_, Bytes)| *bytes == outgoing[token].1;

@@ -29,6 +29,7 @@ pub async fn follow() -> io::Result<channel::Receiver<Interfaces>> {
         MulticastGroup::Ipv4Ifaddr,
         MulticastGroup::Ipv6Ifaddr,
     ])?;
+    // The subscription comes before the first reading, so that no change falls between the two.
     let connection = tokio::spawn(connection);
     let table = read().await?;
     let (tables, receiver) = channel::channel(table);

@@ -50,6 +50,8 @@ impl Chain {
     fn hook(self, family: Family) -> Option<(u32, i32)> {
         Some(match (self, family) {
             (Self::Renewals, _) => return None,
+            // These are the priorities that `nft` calls `raw` and `mangle`. Connection tracking
+            // runs between them, at -200.
             (Self::In, _) => (0, -300),
             (Self::Tracked, _) => (0, -150),
             (Self::Out, Family::Arp) => (1, 300),
@@ -73,13 +75,11 @@ pub(crate) enum MessageType {
     AddTable = 0,
     /// Deletes a table with all its contents. Fails if the table doesn't exist.
     DeleteTable = 2,
-    /// Creates a chain.
     AddChain = 3,
     /// Appends a rule to a chain.
     AddRule = 6,
     /// Deletes all rules of a chain if no rule is given.
     DeleteRule = 8,
-    /// Creates a set.
     AddSet = 9,
     /// Changes nothing if the element exists.
     AddElement = 12,
@@ -167,7 +167,6 @@ pub(crate) enum Expression<'a> {
         /// The offset of a checksum that covers these bytes, which the kernel then updates.
         checksum: Option<u32>,
     },
-    /// Drops the packet.
     Drop,
 }
 
@@ -277,6 +276,7 @@ impl Expression<'_> {
                 let mut data = payload(of, offset, len);
                 data.push(number(5, REGISTER));
                 if let Some(checksum) = checksum {
+                    // `NFT_PAYLOAD_CSUM_INET`, and the checksum's offset.
                     data.extend([number(6, 1), number(7, checksum)]);
                 }
                 ("payload", data)
@@ -407,6 +407,7 @@ impl Attribute {
             flags,
             kind,
             len,
+            // `NFTA_SET_ID`, without which the kernel refuses a new set.
             Self::number(10, 1),
         ]
     }
@@ -621,6 +622,7 @@ fn find(mut attributes: &[u8], number: u16) -> Option<&[u8]> {
         if found & !NLA_F_NESTED == number {
             return attributes.get(4..len.into());
         }
+        // A length below the header's four bytes would never advance.
         attributes = attributes.get(usize::from(len.max(4)).next_multiple_of(4)..)?;
     }
 }

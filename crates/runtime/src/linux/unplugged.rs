@@ -75,6 +75,8 @@ pub async fn publish_unplugged(
     let (mut is_refused, mut was_broken) = (false, false);
     loop {
         let found = interfaces.borrow_and_update().unplugged();
+        // This also covers an interruption that was too short to be published, since a start may
+        // have failed during it.
         if found.is_empty() && published.is_empty() && std::mem::take(&mut was_broken) {
             forget_failed_starts(node, name).await;
         }

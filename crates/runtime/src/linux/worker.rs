@@ -42,7 +42,6 @@ pub fn lease_threads() -> Vec<u32> {
 /// A thread that makes calls one after the other. Each caller waits until its call is over, which
 /// bounds the queue.
 pub struct Worker {
-    /// The thread's name.
     name: &'static str,
     /// The thread's queue and its kernel thread id, once it has been started; `None` if it could
     /// not be started.

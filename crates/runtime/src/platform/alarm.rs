@@ -30,6 +30,7 @@ impl Alarm {
     pub fn kernel() -> Self {
         Self {
             #[cfg(target_os = "linux")]
+            // A timerfd follows the real clock, which a simulation doesn't move.
             kernel: match (crate::host::simulated(), Variant::selected()) {
                 (None, Ok(Variant::Linux)) => Timer::new().ok(),
                 _ => None,

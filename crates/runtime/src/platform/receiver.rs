@@ -18,7 +18,6 @@ const SLOT: usize = DATAGRAM_MAX + 1;
 /// each call, and the received datagrams, which are usually short, must be copied out of them.
 #[derive(Debug)]
 pub(crate) struct Receiver {
-    /// The memory of all slots.
     slots: Vec<u8>,
     /// True once a system call has filled several slots.
     #[cfg(target_os = "linux")]
@@ -65,6 +64,8 @@ impl Receiver {
             std::array::from_fn(|_| io::IoSliceMut::new(slots.next().unwrap_or_default()));
         let filled = state.recv(socket, &mut slots[..count], &mut metas[..count])?;
         for (slot, meta) in slots.iter_mut().zip(&metas).take(filled) {
+            // With receive offload, a slot holds several datagrams of `stride` bytes each, of which
+            // the last may be shorter.
             let mut rest = &mut slot[..meta.len];
             loop {
                 let (datagram, after) = rest.split_at_mut(rest.len().min(meta.stride));

@@ -56,16 +56,13 @@ fn forbid_fragments(socket: &Socket) {
 /// A bound UDP socket on tokio's current runtime. Any thread may send with it.
 #[derive(Debug)]
 pub(crate) struct KernelSocket {
-    /// The socket.
     registered: Registered,
 }
 
 /// A socket that is registered with tokio.
 #[derive(Debug)]
 enum Registered {
-    /// The portable variant.
     Portable(tokio::net::UdpSocket),
-    /// The Linux variant.
     #[cfg(target_os = "linux")]
     Linux(linux::Socket),
 }
@@ -181,6 +178,8 @@ impl KernelSocket {
         match result {
             Ok(()) => Ok(false),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(true),
+            // The call has returned an ICMP error about a sent datagram. The socket still works,
+            // and datagrams may be waiting behind the error.
             Err(error) if is_report(&error) => Ok(false),
             Err(error) => Err(error),
         }

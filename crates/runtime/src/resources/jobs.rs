@@ -18,7 +18,6 @@ use crate::clock::Clock;
 
 /// Executor jobs in progress.
 pub(crate) struct Jobs<E> {
-    /// The executor, shared by all tasks.
     executor: Arc<E>,
     /// The running tasks. Each returns the input for the manager, if its request has an answer.
     tasks: JoinSet<Option<Input>>,
@@ -65,7 +64,6 @@ impl<E: Executor> Jobs<E> {
         self.acting.insert(attempt, task);
     }
 
-    /// Cancels an attempt.
     pub(crate) fn cancel(&mut self, attempt: AttemptId) {
         if let Some(task) = self.acting.remove(&attempt) {
             task.abort();
@@ -110,17 +108,17 @@ impl<E: Executor> Jobs<E> {
         let until = clock.at(until);
         self.spawn(async move {
             let revoked = timeout_at(until, executor.revoke(node, nonce)).await;
+            // A revocation only shortens the wait for a lease. If it fails, the manager needs no
+            // answer, because it waits for the lease's end anyway.
             (revoked == Ok(true)).then_some(Input::Revoked { attempt })
         });
     }
 
-    /// Passes the current nodelist to the executor.
     pub(crate) fn set_nodes(&mut self, nodes: Vec<NodeEntry>) {
         let executor = Arc::clone(&self.executor);
         self.notify(async move { executor.set_nodes(&nodes).await });
     }
 
-    /// Passes the current members to the executor.
     pub(crate) fn set_members(&mut self, members: Vec<NodeId>) {
         let executor = Arc::clone(&self.executor);
         self.notify(async move { executor.set_members(&members).await });
@@ -153,7 +151,6 @@ impl<E: Executor> Jobs<E> {
         });
     }
 
-    /// Runs a fence agent.
     pub(crate) fn fence(&mut self, attempt: AttemptId, request: Fencing) {
         let executor = Arc::clone(&self.executor);
         let task = self.spawn(async move {
@@ -182,12 +179,14 @@ impl<E: Executor> Jobs<E> {
     }
 }
 
-/// Runs the executor, unless the lease has already expired.
+/// Runs the executor.
 async fn execute(
     executor: &impl Executor,
     action: &Action,
     lease: Option<Lease<Instant>>,
 ) -> Outcome {
+    // The task may have waited, or the process may have been paused, since the manager gave the
+    // order. Once the lease has ended, another node may hold the resource.
     if lease.is_some_and(|lease| lease.until <= Instant::now()) {
         let reason = "it was delayed until its lease had expired";
         return Outcome::failed(Execution::Cancelled, ExitCode::Error, reason);

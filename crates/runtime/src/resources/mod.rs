@@ -27,13 +27,11 @@ pub use executor::{Executor, NoExecutor};
 
 /// The loop's state for resources.
 pub(crate) struct Resources<E> {
-    /// Saves the resource configuration.
     saver: ConfigSaver,
     /// Work in progress at the executor.
     jobs: Jobs<E>,
     /// The callers that wait for the result of a change, by the id of the change.
     changes: BTreeMap<u64, ChangeReply>,
-    /// The id of the last change.
     last_change: u64,
 }
 

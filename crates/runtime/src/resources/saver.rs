@@ -88,6 +88,8 @@ impl ConfigSaver {
         let pause = self.retry.map_or(STORE_PAUSES.0, |(_, pause)| pause);
         let next = (pause * 2).min(STORE_PAUSES.1);
         self.retry = Some((Instant::now() + pause, next));
+        // Retry this configuration, unless a newer configuration has arrived meanwhile and
+        // supersedes it.
         self.next.get_or_insert(config);
     }
 }

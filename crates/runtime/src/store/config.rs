@@ -74,6 +74,8 @@ pub(super) fn save(directory: &Path, config: &StoredCib) -> io::Result<()> {
     let current = directory.join(CURRENT);
     let text = files::read(&current)?.unwrap_or_default();
     let cluster_id = StoredCib::cluster_id_in(&String::from_utf8_lossy(&text));
+    // The id is 0 if there is no old file, or if it names no cluster. There is nothing foreign to
+    // keep then.
     if ![0, config.cluster_id()].contains(&cluster_id) {
         // This may not be the first cluster that the node leaves.
         files::rescue(&directory.join(FOREIGN), "earlier")?;

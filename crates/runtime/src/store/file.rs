@@ -31,7 +31,6 @@ use crate::{files, host};
 /// links created by other users are not followed.
 #[derive(Clone, Debug)]
 pub struct FileStore {
-    /// The directory with the files.
     directory: PathBuf,
     /// The file `ringid_N`.
     ring_id: NumberFile,
@@ -128,6 +127,8 @@ impl Store for FileStore {
     }
 
     async fn save(&mut self, stable: Stable) -> io::Result<()> {
+        // The write runs on another thread, so it works on a clone. After a failure `saved` keeps
+        // its old value, and the retry writes again.
         let mut store = self.clone();
         let write = move || store.write(stable).map(|()| store);
         *self = host::on_disk(write).await??;

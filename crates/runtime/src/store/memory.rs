@@ -17,7 +17,6 @@ pub struct MemoryStore(Arc<Mutex<Saved>>);
 /// The state that clones of a [`MemoryStore`] share.
 #[derive(Debug, Default)]
 struct Saved {
-    /// The ring's state.
     stable: Stable,
     /// The resource configuration, if one was saved.
     #[cfg(feature = "resources")]

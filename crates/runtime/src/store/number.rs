@@ -12,7 +12,6 @@ use crate::files::{self, File, replace, set_aside};
 /// A file of eight bytes.
 #[derive(Clone, Debug)]
 pub(super) struct NumberFile {
-    /// The file's path.
     path: PathBuf,
     /// The open file. It stays open, so that it can still be written in place when there is no
     /// space or descriptor for a new file.
@@ -25,7 +24,6 @@ impl NumberFile {
     }
 
     /// Reads the file; `None` if it does not exist or is damaged, in which case it is renamed.
-    /// corosync writes in place, so a crash may leave a different length.
     pub(super) fn load(
         &mut self,
         is_plausible: impl Fn([u8; 8]) -> bool,
@@ -34,6 +32,7 @@ impl NumberFile {
             return Ok(None);
         };
         let len = content.len();
+        // corosync writes in place, so a crash may leave a file of another length.
         if let Some(number) = content.try_into().ok().filter(|bytes| is_plausible(*bytes)) {
             self.file = files::open(&self.path)?.map(Arc::new);
             return Ok(Some(number));
@@ -55,6 +54,8 @@ impl NumberFile {
                 Ok(())
             }
             Err(error) => {
+                // There may be no space or no descriptor for a new file, but overwriting eight
+                // bytes needs neither. That is useless if the open file has been deleted meanwhile.
                 let Some(file) = self.file.as_ref().filter(|file| file.still_exists()) else {
                     return Err(error);
                 };

@@ -13,9 +13,7 @@ const RUN_BYTES_MAX: usize = 65_000;
 /// last may be shorter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run<'a, T> {
-    /// The destination.
     pub(crate) to: T,
-    /// The datagrams' bytes.
     pub(crate) contents: &'a [u8],
     /// The length of each datagram.
     pub(crate) segment: usize,
@@ -52,6 +50,7 @@ impl Coalescer {
         let (to, first) = datagrams.first()?;
         let (run, rest) = datagrams.split_at(run_len(datagrams, segments_max));
         *datagrams = rest;
+        // A single datagram is contiguous already, and needs no copy.
         let contents = if let [_] = run {
             first
         } else {

@@ -46,7 +46,6 @@ struct OpenSocket {
     /// Random data that each ping carries. An attacker who can't see the pings can't forge an
     /// answer.
     cookie: Cookie,
-    /// When the last ping was sent.
     last: time::Instant,
 }
 
@@ -118,6 +117,9 @@ impl Echo {
                 Ok((len, from)) if is_answer(from.ip(), open.cookie, &packet[..len]) => {
                     return Some(from.ip());
                 }
+                // A raw socket gets a copy of each ICMP packet of the host. Such packets are
+                // skipped while an answer may still come. Later they close the socket, so that they
+                // stop waking the loop.
                 Ok(_) if open.last.elapsed() < OPEN_TIME => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return None,
                 Ok(_) | Err(_) => {
@@ -169,11 +171,11 @@ fn ones_complement_sum(bytes: &[u8]) -> u16 {
     })
 }
 
-/// Returns true if a packet answers a ping with this cookie. Raw IPv4 sockets include the IP
-/// header, and so do all IPv4 sockets for pings on macOS. The header begins with the version 4,
-/// whereas a reply begins with 0.
+/// Returns true if a packet answers a ping with this cookie.
 fn is_answer(from: IpAddr, cookie: Cookie, packet: &[u8]) -> bool {
     let (_, reply) = if from.is_ipv4() { TYPES_V4 } else { TYPES_V6 };
+    // Raw IPv4 sockets include the IP header, and so do all IPv4 sockets for pings on macOS. The
+    // header begins with the version 4, whereas a reply begins with 0.
     let header = match packet.first() {
         Some(first) if first >> 4 == 4 && from.is_ipv4() => usize::from(first & 15) * 4,
         _ => 0,

@@ -26,7 +26,6 @@ pub(super) struct Multicast {
     token: Port,
     /// Tokens held back until all earlier multicast datagrams are handled.
     tokens: Vec<Bytes>,
-    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
 }
 
@@ -73,8 +72,7 @@ impl Multicast {
         result
     }
 
-    /// Receives datagrams. The messages that were sent before a token are delivered before that
-    /// token, or the node would ask for their retransmission.
+    /// Receives datagrams for all nodes, and tokens.
     pub(super) async fn receive(&mut self, udp: &Udp, batch: &mut Batch) -> io::Result<()> {
         if self.tokens.is_empty() {
             tokio::select! {
@@ -97,6 +95,9 @@ impl Multicast {
                 }
                 true
             })?;
+            // The messages that were sent before a token must be delivered before that token, or
+            // the node would ask for their retransmission. So the tokens are read first, and held
+            // back until the group's socket is empty.
             if drained {
                 batch.extend(self.tokens.drain(..));
                 break;

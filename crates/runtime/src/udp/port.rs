@@ -35,7 +35,6 @@ const DRAIN_MAX: usize = 1 << 16;
 /// A UDP socket with its receive buffers.
 #[derive(Debug)]
 pub(crate) struct Port {
-    /// The real or simulated socket.
     backing: Backing,
     /// Allocates the copies of received datagrams in larger blocks.
     arena: Arena,
@@ -55,7 +54,6 @@ enum Backing {
     Kernel {
         /// The socket, which the [`SendThread`](crate::SendThread) shares during a burst.
         socket: Arc<KernelSocket>,
-        /// The receive buffers.
         receiver: Receiver,
     },
     /// A socket of a simulated machine.
@@ -168,8 +166,7 @@ impl Port {
         }
     }
 
-    /// Sends with one system call. It waits briefly if the buffer is full, and retries if the error
-    /// is about an earlier datagram.
+    /// Sends with one system call, which may have to be repeated.
     async fn try_send(
         &mut self,
         to: SocketAddr,
@@ -187,9 +184,14 @@ impl Port {
         let (mut result, mut reports) = (send(), 0);
         loop {
             result = match result {
+                // The kernel's buffer is full. The wait is short, because it holds up the event
+                // loop, and the protocol copes with a lost datagram.
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                     time::timeout(SEND_TIME_LIMIT, socket.when_writable(send)).await?
                 }
+                // The kernel reports an ICMP error about an earlier datagram as the error of this
+                // call, and hasn't sent anything. Without a retry, one dead peer would cost the
+                // other peers their datagrams.
                 Err(error) if is_report(&error) && reports < REPORTS_MAX => {
                     reports += 1;
                     send()

@@ -19,7 +19,6 @@ use crate::platform::socket::KernelSocket;
 /// The datagrams that the thread sends to its share of the nodes.
 #[derive(Debug)]
 pub(super) struct Burst {
-    /// The node's socket.
     pub(super) sender: Arc<KernelSocket>,
     /// The datagrams, in order.
     pub(super) datagrams: Vec<(Target, Bytes)>,
@@ -31,9 +30,7 @@ pub(super) struct Burst {
 /// error.
 #[derive(Debug)]
 pub(super) struct UnsentRun {
-    /// The destination.
     to: SocketAddr,
-    /// The datagrams' bytes.
     contents: Vec<u8>,
     /// The length of each datagram, in bytes.
     segment: usize,
@@ -50,13 +47,14 @@ impl UnsentRun {
 }
 
 impl Burst {
-    /// Sends without waiting, and returns the runs that weren't sent. After a failure, all later
-    /// runs for that node are returned too, which keeps their order.
+    /// Sends without waiting, and returns the runs that weren't sent.
     fn send(self, coalescer: &mut Coalescer) -> Vec<UnsentRun> {
         let mut unsent: Vec<UnsentRun> = Vec::new();
         let mut rest = &self.datagrams[..];
         while let Some(run) = coalescer.next_run(&mut rest, self.sender.segments_max()) {
             for to in run.addresses(&self.nodes) {
+                // After a failure, all later runs for that node are returned too, which keeps their
+                // order.
                 let has_failed = unsent.iter().any(|earlier| earlier.to == to);
                 if has_failed || self.sender.send(to, run.contents, run.segment).is_err() {
                     let (contents, segment) = (run.contents.to_vec(), run.segment);

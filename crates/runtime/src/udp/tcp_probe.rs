@@ -59,9 +59,7 @@ pub(super) struct TcpProbes {
 /// and each turn of the event loop takes all.
 #[derive(Debug, Default)]
 struct Answers {
-    /// The host of each answer.
     hosts: Mutex<VecDeque<IpAddr>>,
-    /// Is notified when an answer is added.
     added: Notify,
 }
 
@@ -76,7 +74,6 @@ impl Answers {
 struct Silence {
     /// When the first unanswered ping was sent.
     first_ping: Instant,
-    /// When the last ping was sent.
     last_ping: Instant,
     /// True once the probe has started.
     is_probed: bool,
@@ -160,8 +157,7 @@ impl TcpProbes {
     }
 }
 
-/// Connects to a host. Succeeds if the host accepts or refuses the connection. Any other error
-/// comes from this host or from a router, and proves nothing.
+/// Connects to a host. Succeeds if the host has answered.
 async fn probe(own: IpAddr, host: IpAddr) -> io::Result<()> {
     let socket = match own {
         IpAddr::V4(_) => TcpSocket::new_v4()?,
@@ -169,6 +165,8 @@ async fn probe(own: IpAddr, host: IpAddr) -> io::Result<()> {
     };
     socket.bind(SocketAddr::new(own, 0))?;
     match socket.connect(SocketAddr::new(host, PORT)).await {
+        // A refusal comes from the host's kernel, so it is as good as an accepted connection. Any
+        // other error comes from this host or from a router, and proves nothing.
         Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => Err(error),
         _ => Ok(()),
     }

@@ -28,9 +28,7 @@ const SHARED_MIN: Duration = Duration::from_micros(300);
 /// The socket of the transport `udpu`.
 #[derive(Debug)]
 pub(super) struct Unicast {
-    /// The UDP socket.
     port: Port,
-    /// Joins datagrams that one system call can send.
     coalescer: Coalescer,
     /// The nodes that this thread sends to in the current call.
     nodes: Vec<(NodeId, SocketAddr)>,
@@ -65,6 +63,8 @@ impl Unicast {
         let mut rest = datagrams;
         while let Some(run) = self.coalescer.next_run(&mut rest, self.port.segments_max()) {
             for address in run.addresses(&self.nodes) {
+                // A failure for one node must not keep the datagrams from the other nodes, so it is
+                // only remembered.
                 result = result.and(self.port.send(address, &run).await);
             }
         }
@@ -85,17 +85,19 @@ impl Unicast {
         u32::try_from(datagrams.len() * self.nodes.len()).unwrap_or(u32::MAX)
     }
 
-    /// Hands half of the nodes to the [`SendThread`] if the burst would take long. The node that
-    /// gets the token stays with this thread.
+    /// Hands half of the nodes to the [`SendThread`] if the burst would take long.
     fn share_with_send_thread(
         &mut self,
         datagrams: &[(Target, Bytes)],
     ) -> Option<oneshot::Receiver<Vec<UnsentRun>>> {
+        // Sharing costs a copy of the list and a wake-up. With segmentation offload, sending is so
+        // fast that the second thread would slow it down.
         if self.cost * self.packets(datagrams) < SHARED_MIN || self.nodes.len() < 2 {
             return None;
         }
         let sender = self.port.sender()?.clone();
         let thread = SendThread::get()?;
+        // The node that gets the token sorts first, and so stays with this thread.
         if let Some((next, _)) = datagrams.iter().find(|(to, _)| *to != Target::All) {
             self.nodes
                 .sort_by_key(|(node, _)| Target::Node(*node) != *next);

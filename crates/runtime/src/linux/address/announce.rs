@@ -56,6 +56,7 @@ pub(super) async fn announce<F: Future<Output = bool>>(
     interval: Duration,
     wanted: impl Fn() -> F,
 ) -> Result<(), AddressError> {
+    // An interface that isn't Ethernet has no neighbour caches to update.
     let Some(hardware) = Hardware::look_up(&place.name).await? else {
         return Ok(());
     };
@@ -74,6 +75,8 @@ pub(super) async fn announce<F: Future<Output = bool>>(
             (IpAddr::V4(ip), Some(socket)) => {
                 let mut sent = Ok(());
                 for arp in Arp::announcements(hardware.mac, ip) {
+                    // Any wait for the socket comes before the permission is asked, so that the
+                    // frame leaves right after the answer.
                     socket.writable().await?;
                     if !has_fresh_permission(&wanted, Instant::now).await {
                         return Ok(());

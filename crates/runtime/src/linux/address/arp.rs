@@ -30,7 +30,6 @@ const REPLY: u16 = 2;
 pub(crate) struct Arp {
     /// [`REQUEST`] or [`REPLY`].
     operation: u16,
-    /// The MAC of the host that sent the frame.
     sender_mac: Mac,
     /// The address that the sender claims; 0.0.0.0 in a probe.
     sender_ip: Ipv4Addr,

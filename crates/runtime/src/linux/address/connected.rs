@@ -51,6 +51,8 @@ pub(super) async fn wait(address: Option<&AddressSpec>, nodes: &[IpAddr]) {
     }
     if was_cut_off {
         info!("this host is connected again");
+        // The other nodes may have been alive all along, and the ring needs time to find them
+        // again.
         sleep(REJOIN_TIME).await;
     }
 }
@@ -73,7 +75,7 @@ async fn is_connected(address: Option<&AddressSpec>, nodes: &[IpAddr]) -> io::Re
         // A gateway that is a node of the cluster, or the floating address itself, may be gone with
         // the lost node.
         let is_witness =
-            |ip: &IpAddr| !nodes.contains(ip) && address.is_none_or(|leased| leased.ip != *ip);
+            |ip: &IpAddr| !nodes.contains(ip) && address.is_none_or(|spec| spec.ip != *ip);
         let own = gateways
             .iter()
             .filter(|(of, _)| of == index)
@@ -107,13 +109,15 @@ fn links_for(spec: Option<&AddressSpec>, table: &Interfaces) -> BTreeSet<u32> {
     table
         .addresses
         .iter()
-        .map(|route| route.link)
+        .map(|address| address.link)
         .filter(is_outward)
         .collect()
 }
 
 /// Probes for these gateways. Returns false if the interface then receives no frame at all.
 async fn probe_gateways(link: u32, name: &str, gateways: &BTreeSet<IpAddr>) -> io::Result<bool> {
+    // Without Ethernet or without a gateway there is nobody to probe, so silence would prove
+    // nothing.
     let Some(hardware) = Hardware::look_up(name)
         .await?
         .filter(|_| !gateways.is_empty())

@@ -66,12 +66,12 @@ impl Expiry {
         // If the tables were flushed while neither a holder nor a guard ran, nothing else silences
         // these addresses.
         left.retain(|address| filter::is_leased(address.ip).is_ok_and(|is_leased| !is_leased));
-        for it in left {
-            let removed = kernel::remove(it.ip, it.link, it.prefix_len);
-            if let Err(error) = removed.and_then(|_| filter::forget(it.ip)) {
+        for address in left {
+            let removed = kernel::remove(address.ip, address.link, address.prefix_len);
+            if let Err(error) = removed.and_then(|_| filter::forget(address.ip)) {
                 warn!(
                     "the lease of {} has ended, but it can't be removed: {error}",
-                    it.ip
+                    address.ip
                 );
             }
         }
@@ -82,6 +82,7 @@ impl Expiry {
     pub(super) fn grant(self, ip: IpAddr, lease: Option<Lease<Instant>>) -> io::Result<SetOutcome> {
         match (self, lease) {
             (Self::Seconds, _) => Ok(SetOutcome::Done),
+            // An entry from an earlier lease would silence the address when that lease ends.
             (Self::Exact, None) => filter::forget(ip).map(|()| SetOutcome::Done),
             (Self::Exact, Some(lease)) => filter::lease(ip, lease),
         }
@@ -131,8 +132,7 @@ impl Expiry {
 }
 
 /// Gives an address with an exact lease a new lifetime, unless the lifetime that ends at `end` will
-/// do. Returns the lifetime's end. Without the guard a lifetime is short, so that the address of a
-/// killed process doesn't linger.
+/// do. Returns the lifetime's end.
 pub(super) fn fit_lifetime(
     spec: &AddressSpec,
     place: &Place,
@@ -144,6 +144,8 @@ pub(super) fn fit_lifetime(
     if let Some(end) = end.filter(|end| is_guarded && fits(end)) {
         return Ok(end);
     }
+    // The kernel reports each new lifetime to all listening programs, so it should be long. But
+    // without the guard it has to be short, so that the address of a killed process doesn't linger.
     let valid = lifetime(if is_guarded {
         until + GUARDED_MARGIN
     } else {

@@ -60,7 +60,6 @@ struct Filter {
 /// The lease of one address, as the tables should have it.
 #[derive(Clone, Copy)]
 struct GrantedLease {
-    /// When the lease ends.
     until: Instant,
     /// True if the lease was revoked, or belongs to an earlier process. It can't be renewed then.
     is_revoked: bool,
@@ -104,6 +103,8 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
     for &ip in left {
         if let Some(silent) = remaining_time(Family::Inet, &element(FLOATING, ip, None))? {
             let now = Instant::now();
+            // The earlier process's lease is unknown, but its entry in `floating` outlasts it by
+            // `LINGER`, which gives its end.
             filter.leases.entry(ip).or_insert(GrantedLease {
                 until: (now + silent).checked_sub(LINGER).unwrap_or(now),
                 is_revoked: true,
@@ -136,6 +137,8 @@ pub(super) fn set_up(left: &[IpAddr]) -> io::Result<()> {
 /// previous secrets stays in force.
 pub fn allow_revocation(words: Option<RevocationSecrets>) -> io::Result<()> {
     let mut filter = filter();
+    // The new secrets are recorded even if the check fails, so that the next rebuild of the tables
+    // uses them.
     let checked = filter.check();
     filter.words = words;
     checked?;
@@ -174,6 +177,8 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     let mut renewals = renewals();
     let until = renewals.ends.get(&ip).map_or(until, |end| until.max(*end));
     let sent = Instant::now();
+    // The kernel counts the timeout from the packet's arrival, in ticks. Both delays are deducted,
+    // so that the entry can't outlast `until`.
     let left = until.saturating_duration_since(sent + PACKET + TICK);
     let Some(timeout) = renewals
         .timeouts
@@ -185,6 +190,8 @@ pub(super) fn renew_by_packet(ip: IpAddr, until: Instant) -> io::Result<bool> {
     if renewal::send(ip, timeout).is_err() {
         return Ok(false);
     }
+    // The kernel doesn't confirm the packet, so the entries are read back. An entry that ends too
+    // early wasn't renewed, and one that ends too late got the packet late.
     for &family in families(ip) {
         let end =
             remaining_time(family, &element(LEASED, ip, None))?.map(|left| Instant::now() + left);
@@ -274,6 +281,7 @@ pub(super) fn forget(ip: IpAddr) -> io::Result<()> {
         renewals().timeouts = None;
     }
     match batch.send() {
+        // If the tables were deleted, the entries are gone as well.
         Err(error) if is_missing(&error) => Ok(()),
         other => other,
     }
@@ -288,6 +296,8 @@ pub(super) fn is_leased(ip: IpAddr) -> io::Result<bool> {
 /// address has a new lease.
 pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
     let mut batch = Batch::new();
+    // Adding the entry exclusively makes the whole transaction fail if the address has a lease. So
+    // the check and the removal are atomic, even against a new process.
     for &family in families(ip) {
         batch.add_new_element(family, &element(LEASED, ip, None));
     }
@@ -303,6 +313,8 @@ pub(super) fn forget_expired(ip: IpAddr) -> io::Result<()> {
 impl Filter {
     /// Returns true if this host's leases were revoked after `lease` was granted.
     fn has_revoked(&self, lease: Lease<Instant>) -> bool {
+        // The kernel's time of the revocation is only exact to a tick. In case of doubt, the lease
+        // counts as revoked.
         self.revoked.is_some_and(|at| lease.since <= at + TICK)
     }
 
@@ -364,6 +376,8 @@ impl Filter {
         }
         batch.send()?;
         for (ip, granted) in self.leases.clone() {
+            // The address is still on its interface. If its lease can't be entered again, it has to
+            // be silenced.
             if is_valid(&granted) && self.set(ip, granted.until, false)? != SetOutcome::Done {
                 change(ip, &[mark_floating(LINGER)])?;
             }
@@ -386,10 +400,14 @@ impl Filter {
         let mut allowed = REQUEST;
         loop {
             let before = Instant::now();
+            // The kernel counts the timeout from the moment it handles the request. The time
+            // allowed for that is deducted, so that the entry can't outlast `until`.
             let left = until.saturating_duration_since(before + allowed + TICK);
             if left < TICK && allowed == REQUEST {
                 return Ok(SetOutcome::TooLate);
             }
+            // An earlier round has entered a lease that may be too long, and there is no time left
+            // to correct it. So it has to go.
             if left < TICK {
                 return change(ip, &remove_if_present(LEASED)).map(|()| SetOutcome::Gone);
             }
@@ -440,6 +458,8 @@ fn revoked_at(key: [u8; 4]) -> io::Result<Option<Instant>> {
     let element = Attribute::element(TABLE, REVOKED, &key, None);
     let left = remaining_time(Family::Inet, &element)?.max(remaining_time(Family::Arp, &element)?);
     let now = Instant::now();
+    // The entry had the timeout `MEMORY` when the rule added it, so its remaining time tells its
+    // age.
     Ok(left.map(|left| now.checked_sub(MEMORY.saturating_sub(left)).unwrap_or(now)))
 }
 
@@ -516,6 +536,8 @@ fn mark_floating(time: Duration) -> Change {
 /// one transaction. With `renew`, the transaction fails if the address's entries have expired.
 fn grant(ip: IpAddr, left: Duration, renew: bool) -> io::Result<()> {
     let before = if renew {
+        // The kernel refuses to delete an expired entry. So plain deletions make sure that a late
+        // renewal never brings a lease back.
         let delete = |sets| (MessageType::DeleteElement, sets, None);
         vec![delete(LEASED), delete(FLOATING)]
     } else {

@@ -127,7 +127,6 @@ pub(super) fn tell(ip: IpAddr, lease: Option<(&Place, Instant)>) -> bool {
 
 /// A lease that the guard watches.
 struct WatchedLease {
-    /// Where the address is.
     place: Place,
     /// The end of the lease, by [`monotonic`].
     end: Duration,
@@ -169,6 +168,7 @@ pub fn run_guard() -> io::Result<()> {
             .min()
     };
     loop {
+        // A socket's timeout must not be zero. Without leases, the guard waits for ever.
         let wait = left(&leases).map(|left| left.clamp(Duration::from_millis(1), WAIT_MAX));
         input.get_ref().set_read_timeout(wait)?;
         match input.read_line(&mut line) {

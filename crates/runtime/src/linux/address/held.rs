@@ -40,7 +40,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// One floating address, as its [`super::AddressLease`] and its background tasks share it.
 #[derive(Debug)]
 pub(super) struct HeldAddress {
-    /// The address and its options.
     pub(super) spec: AddressSpec,
     /// How the kernel ends the lease.
     pub(super) expiry: Expiry,
@@ -51,7 +50,6 @@ pub(super) struct HeldAddress {
     pub(super) reclaim: watch::Sender<Option<Reclaim>>,
     /// Notified when the lifetime has to be renewed sooner than planned.
     pub(super) lifetime_due: Notify,
-    /// Everything that changes.
     state: Mutex<State>,
 }
 
@@ -298,6 +296,7 @@ impl HeldAddress {
         if known != Presence::Present {
             info!("{} is on {}", self.spec.ip, place.name);
         }
+        // `Expiry::set` has replaced the lifetime, so its recorded end is outdated.
         let mut state = self.lock();
         (state.place, state.lifetime_end) = (Some(place), None);
         Ok(())
@@ -330,6 +329,8 @@ impl HeldAddress {
         let is_valid = |last: &Instant| Instant::now() < *last;
         let (last, is_granted) = {
             let state = self.lock();
+            // Only a running lease can be extended here. Shortening it also concerns the address's
+            // lifetime, and is left to `Self::renew`.
             let last = state
                 .until()
                 .filter(|last| is_valid(last) && !state.over && *last <= until);
@@ -345,6 +346,8 @@ impl HeldAddress {
         let mut state = self.lock();
         let was_guarded = state.is_guarded;
         state.set_until(self.spec.ip, until);
+        // The address's lifetime only outlasts the old lease by the margin, and has to be short
+        // without a guard. So it can't wait for the next regular check.
         if until > last + LIFETIME_MARGIN || was_guarded != state.is_guarded {
             self.lifetime_due.notify_one();
         }
@@ -397,6 +400,8 @@ impl HeldAddress {
                 }
                 filter::renew(self.spec.ip, until)
             }
+            // The start is still in progress, and the kernel doesn't have the address yet. The
+            // start will use the new end.
             None => Ok(SetOutcome::Done),
         };
         if until < last {
@@ -451,7 +456,11 @@ impl HeldAddress {
         let left = self
             .fit_lifetime(&place, until)?
             .saturating_duration_since(Instant::now());
+        // A failure to start the guard is only reported now, after the address has got the short
+        // lifetime that it needs without a guard.
         started.map_err(|error| io::Error::other(format!("its guard doesn't start: {error}")))?;
+        // Checking after a third of the lifetime leaves time for retries before the kernel removes
+        // the address.
         Ok(Some(
             until.min(Instant::now() + CHECK_INTERVAL.min(left / 3)),
         ))
@@ -498,8 +507,8 @@ impl HeldAddress {
         Ok(self.expiry.set(&self.spec, place, until, Presence::Free)? == SetOutcome::Done)
     }
 
-    /// Adds an address that is missing, if a valid lease shows that no other node has it. Returns
-    /// false if it is lost, and an error while another attempt may help.
+    /// Adds an address that is missing. Returns false if it is lost, and an error while another
+    /// attempt may help.
     fn put_back(&self, place: Place) -> io::Result<bool> {
         let (ip, now) = (self.spec.ip, Instant::now());
         let (may, missing) = {
@@ -510,12 +519,16 @@ impl HeldAddress {
                 *state.missing.get_or_insert(now),
             )
         };
+        // Only a valid lease shows that no other node has the address. And before the start has
+        // succeeded, the kernel may have removed it as a duplicate.
         if !may || now > missing + PUT_BACK_TIMEOUT {
             return Ok(false);
         }
         if self.expiry.is_over(ip)? {
             return Err(io::Error::other("its lease was revoked"));
         }
+        // The interface may have been created anew, with another index, so it is looked up by its
+        // name.
         let links = kernel::interfaces()?.links;
         let link = links.iter().find(|(_, link)| link.name == place.name);
         let missing = || io::Error::other(AddressError::NoInterface(place.name.clone()));

@@ -74,6 +74,8 @@ impl Removals {
         let mut socket = Socket::new(NETLINK_ROUTE)?;
         // Only removals may wake the task. The kernel also reports each renewed lifetime of each
         // address.
+        // The message type is at offset 4 of the netlink header, in the host's byte order, whereas
+        // the filter loads it in network byte order.
         let kind = u16::from_be_bytes(RTM_DELADDR.to_ne_bytes());
         receive_only(&socket, &[(Field::Half(4), kind.into())])?;
         let groups = (RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR).unsigned_abs();

@@ -36,7 +36,6 @@ const TABLE_LOCAL: u8 = 255;
 pub(crate) struct Place {
     /// The interface's index.
     pub(crate) link: u32,
-    /// The interface's name.
     pub(crate) name: String,
     /// The length of the network prefix, in bits.
     pub(crate) prefix_len: u8,

@@ -136,6 +136,8 @@ impl AddressLease {
         if self.shared.expiry == Expiry::Exact {
             self.spawn(keep(self.shared.clone()));
         }
+        // This process hasn't probed, so the kernel's duplicate address detection decides. Until it
+        // has finished, the address can't send its advertisement.
         if ip.is_ipv6() && !must_probe {
             self.wait_for_duplicate_detection(&place, deadline).await?;
         }

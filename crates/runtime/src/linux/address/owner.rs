@@ -72,16 +72,13 @@ enum Receiver {
 
 /// Receives other hosts' claims to an address.
 pub(super) struct Claims {
-    /// The socket on which the claims arrive.
     receiver: Receiver,
-    /// The address in question.
     ip: IpAddr,
     /// The link-layer address of the interface.
     hardware: Hardware,
     /// The MACs of all interfaces of this host. Their claims are ignored: a second interface on the
     /// same network may answer for the address.
     own: Vec<Mac>,
-    /// The interface and prefix of the address.
     place: Place,
     /// The MAC with which the network itself answers for every address.
     proxy: OnceLock<Mac>,
@@ -171,6 +168,7 @@ impl Claims {
             IpAddr::V6(_) => None,
         });
         let host_bits = 32_u32.saturating_sub(self.place.prefix_len.into());
+        // A /31 or /32 has no network address that is closed to hosts (RFC 3021).
         let network = (2..32)
             .contains(&host_bits)
             .then(|| Ipv4Addr::from_bits(ip.to_bits() >> host_bits << host_bits));
@@ -228,9 +226,8 @@ impl Claims {
 }
 
 /// Probes the network for an owner of `ip` (RFC 5227 section 2.1.1, RFC 4862 section 5.4, with
-/// shorter times). Does nothing on an interface that isn't Ethernet. Calls `may` before each probe
-/// and stops once it returns false: the next holder would mistake the probes of a paused process
-/// whose lease has expired for a rival's.
+/// shorter times). Does nothing on an interface that isn't Ethernet. Calls `may` before each probe,
+/// and stops once it returns false.
 pub(super) async fn probe<F: Future<Output = bool>>(
     ip: IpAddr,
     place: &Place,
@@ -290,6 +287,8 @@ async fn find<F: Future<Output = bool>>(
         claims.hardware.mac,
     );
     for _ in 0..probes.count {
+        // If this process was paused until its lease expired, the next holder would mistake further
+        // probes for a rival's.
         if !may().await {
             break;
         }

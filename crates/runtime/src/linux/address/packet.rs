@@ -24,7 +24,6 @@ const ARPHRD_ETHER: u16 = 1;
 pub(crate) struct Hardware {
     /// The address to which a packet socket is bound in order to send on the interface.
     address: LinkAddr,
-    /// The MAC address.
     pub(crate) mac: Mac,
 }
 

@@ -69,6 +69,7 @@ pub(crate) fn is_network_or_broadcast(ip: IpAddr, prefix_len: u8) -> bool {
     let IpAddr::V4(ip) = ip else {
         return false;
     };
+    // In a /31 both addresses belong to hosts (RFC 3021), and a /32 is a single host.
     prefix_len < 31
         && [true, false]
             .map(|set| with_host_bits(ip, prefix_len, set))

@@ -25,7 +25,6 @@ pub(super) struct Reclaim {
     pub(super) next: Instant,
     /// The time from the next announcement to the one after it.
     pause: Duration,
-    /// When the series ends.
     until: Instant,
 }
 

@@ -201,6 +201,8 @@ impl AddressExecutor {
         self.leases().insert(action.resource.clone(), lease.clone());
         match lease.acquire(Instant::now() + action.timeout).await {
             Ok(()) => {
+                // An absent node's machine may only be suspended. When it resumes, it may answer
+                // for the address and mislead clients.
                 if !self.nodes().away.is_empty() {
                     lease.reclaim(Reclaim::during_absence(Instant::now()));
                 }
@@ -290,6 +292,7 @@ impl AddressExecutor {
             check_present(&spec, expiry, held.ok().flatten())
         });
         match checked.await {
+            // A probe only asks what is on the host, and a silenced address serves nobody.
             Err(AddressError::TooLate) if action.is_probe() => Outcome::done(ExitCode::NotRunning),
             Ok(outcome) => match known {
                 Some(lease) if outcome.code == ExitCode::Ok => {
@@ -304,6 +307,8 @@ impl AddressExecutor {
                 }
                 _ => outcome,
             },
+            // A probe runs on every node, including nodes that aren't on the address's network.
+            // That must not count as a failure.
             Err(AddressError::NoRoute(_) | AddressError::NoInterface(_)) if action.is_probe() => {
                 Outcome::done(ExitCode::NotRunning)
             }
@@ -328,6 +333,8 @@ async fn complete_monitor(lease: &AddressLease, refresh: u32) -> Outcome {
     }
     let outcome = Outcome::done(ExitCode::Ok);
     match lease.check_rivals().await {
+        // The monitor still succeeds. Neither host can tell which of them owns the address, so both
+        // keep it, and the conflict is only reported.
         Err(error @ AddressError::Duplicate { .. }) => outcome.because(&error.to_string()),
         Err(error) => {
             debug!("cannot probe for {}: {error}", lease.spec().ip);
@@ -399,6 +406,8 @@ fn failure(error: &AddressError) -> Outcome {
             ExitCode::NotConfigured
         }
         AddressError::NotPermitted(_) => ExitCode::InsufficientPrivileges,
+        // A lease that has ended is no fault of the resource, and a cancelled action doesn't count
+        // as a failure.
         AddressError::TooLate => {
             return Outcome::failed(Execution::Cancelled, ExitCode::Error, &reason);
         }

@@ -66,6 +66,8 @@ impl RevocationSecrets {
             echo: std::array::from_fn(|at| digest[14 + at]),
             echo_proof: std::array::from_fn(|at| digest[30 + at]),
         };
+        // A label of zeros would be the key `ALL`, and a proof of zeros is what any host answers to
+        // a plain probe.
         words.label[0] |= 1;
         words.probe_proof[3] |= 1;
         words
@@ -122,6 +124,7 @@ async fn ask<T, S: Future<Output = io::Result<()>>, R: Future<Output = io::Resul
         };
         match timeout(pause, asked).await {
             Ok(Ok(answer)) => return Ok(answer),
+            // A missing privilege won't appear by waiting.
             Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => return Err(error),
             // There is no carrier or no route, but that may change.
             Ok(Err(_)) => sleep(pause).await,

@@ -10,7 +10,6 @@ use crate::linux::interfaces::same_network;
 /// A connected route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Route {
-    /// The destination network.
     pub(crate) network: IpAddr,
     /// The length of the network's prefix.
     pub(crate) prefix_len: u8,

@@ -28,7 +28,6 @@ const INPUT: Interest = Interest::READABLE.add(Interest::ERROR);
 /// sent datagram would wake the runtime again when the kernel frees its buffer.
 #[derive(Debug)]
 pub(super) struct Socket {
-    /// The socket's registration with tokio.
     watched: AsyncFd<UdpSocket>,
     /// The kernel's support for several datagrams per call.
     offload: UdpSocketState,
@@ -99,6 +98,8 @@ impl Socket {
     }
 
     pub(super) async fn when_writable(&self, send: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        // The socket itself is only registered for input, so a duplicate of its descriptor is
+        // registered for the length of this wait.
         let socket = watch(self.watched.get_ref().try_clone()?, Interest::WRITABLE)?;
         socket.async_io(Interest::WRITABLE, move |_| send()).await
     }

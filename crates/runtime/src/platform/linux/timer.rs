@@ -26,7 +26,6 @@ impl AsRawFd for Descriptor {
 /// A timerfd that is registered with tokio.
 #[derive(Debug)]
 pub(in crate::platform) struct Timer {
-    /// The timer's file descriptor.
     descriptor: AsyncFd<Descriptor>,
     /// Start of the first interval.
     origin: Instant,
@@ -53,6 +52,8 @@ impl Timer {
         if self.set != Some(end) {
             self.set(end)?;
         }
+        // The readiness may be left over from an earlier setting of the timer, so the clock decides
+        // whether the deadline has come.
         while Instant::now() < deadline {
             self.descriptor.readable().await?.clear_ready();
         }
