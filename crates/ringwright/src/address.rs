@@ -62,6 +62,8 @@ impl Address {
                 .all(|byte| byte.is_ascii_digit() || byte == b'.');
         match (fixed, port) {
             (Ok(mut fixed), _) if fixed.port() != 0 => {
+                // An IPv4-mapped IPv6 address counts as IPv4, because the node's IPv6 socket is
+                // IPv6-only.
                 fixed.set_ip(fixed.ip().to_canonical());
                 Ok(ParsedAddress::Fixed(fixed))
             }
@@ -84,9 +86,11 @@ impl Address {
             return Err(format!("node id {id}: ids are 1 to 65535"));
         }
         match self.parse().map_err(|why| format!("node {id}: {why}"))? {
-            ParsedAddress::Fixed(it) if it.ip().is_unspecified() || it.ip().is_multicast() => {
+            ParsedAddress::Fixed(fixed)
+                if fixed.ip().is_unspecified() || fixed.ip().is_multicast() =>
+            {
                 Err(format!(
-                    "node {id}: {it} is not the address of a single host; to listen on all addresses, use `listen`"
+                    "node {id}: {fixed} is not the address of a single host; to listen on all addresses, use `listen`"
                 ))
             }
             place => Ok(place),

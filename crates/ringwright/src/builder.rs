@@ -63,7 +63,6 @@ pub struct Builder<K = ()> {
 /// The settings that every node has.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
-    /// This node's id.
     pub(crate) me: u32,
     /// See [`Builder::peers`].
     peers: Vec<(u32, Address)>,
@@ -95,11 +94,9 @@ pub(crate) struct Settings {
 
 /// A node whose settings are checked, and whose thread runs.
 pub(crate) struct Starting {
-    /// The settings.
     pub(crate) settings: Settings,
     /// The addresses of all peers, including this node.
     pub(crate) places: VecMap<u32, ParsedAddress>,
-    /// The node's thread.
     thread: NodeThread,
     /// The program's runtime, on which the agents run.
     #[cfg(feature = "resources")]
@@ -398,6 +395,8 @@ impl Starting {
             .await
             .map_err(|error| BuildError::Store(directory.clone(), error))?;
         match owners.keys().next() {
+            // A directory that several nodes have used is accepted as long as this node is among
+            // them.
             Some(other) if !owners.contains_key(&self.settings.me) => {
                 Err(BuildError::OtherNode(directory, NodeId(*other)))
             }
@@ -412,6 +411,7 @@ impl Starting {
         let credentials = settings.credentials()?;
         let checked = settings.agreement(&self.places).check();
         checked.map_err(BuildError::Invalid)?;
+        // A simulated host has only one network.
         if host::simulated().is_some() {
             settings.second_addresses.clear();
         }
@@ -571,6 +571,7 @@ impl Settings {
                 socket: None,
                 listens: Vec::new(),
             });
+            // A simulated machine has only the caller's thread.
             if host::simulated().is_some() {
                 return launch.await;
             }
@@ -729,9 +730,12 @@ async fn bind(
     loop {
         match directory.bind(listens[index], given) {
             Ok(bound) => return Ok(bound),
+            // This address can't be used here, so the next candidate is tried. A port that is in
+            // use is no reason to move on: the peers expect this node at the preferred address.
             Err(error) if error.kind() != io::ErrorKind::AddrInUse && index + 1 < listens.len() => {
                 index += 1;
             }
+            // A previous process that is just ending may still have the port.
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && attempts < BIND_ATTEMPTS => {
                 attempts += 1;
                 sleep(BIND_PAUSE).await;

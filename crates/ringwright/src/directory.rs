@@ -96,7 +96,6 @@ impl Entry {
 /// The state of the task that tracks the peers' addresses and the key.
 #[derive(Debug)]
 pub(crate) struct PeerDirectory {
-    /// This node's id.
     me: u32,
     /// The other nodes, by id.
     pub(crate) entries: VecMap<u32, Entry>,
@@ -132,7 +131,6 @@ pub(crate) struct PeerDirectory {
     other_version: Option<SocketAddr>,
     /// The sender through which the socket reports packets from nodes that have no working link.
     callers: mpsc::Sender<Contact>,
-    /// The receiving end of `callers`.
     calls: mpsc::Receiver<Contact>,
     /// The name lookups in progress, each with the id of its node.
     lookups: JoinSet<(u32, Vec<SocketAddr>)>,
@@ -220,6 +218,8 @@ impl PeerDirectory {
             let given = peer.address.as_ref();
             let given = given.and_then(|text| Address::from(text).of_peer(id.0).ok());
             if entry.given != given {
+                // The node has been given another address, so the link must not stay at the old
+                // address.
                 (entry.given, entry.address, entry.stays_until) = (given, None, None);
             }
             entry.second_address = peer
@@ -252,6 +252,7 @@ impl PeerDirectory {
             links = links.with_identity(identity.clone());
         }
         for (id, entry) in &self.entries {
+            // A link needs an address at both ends.
             let second = entry
                 .second_address
                 .filter(|_| self.second_address.is_some());
@@ -343,6 +344,8 @@ impl PeerDirectory {
             && std::mem::take(&mut self.is_changed)
         {
             let knet = self.transport(listen);
+            // With a list of nodes, the node configures its ring by itself, and only needs the
+            // links. Without a list, the ring admits every node that this directory knows.
             if self.listed.is_some() {
                 node.reconfigure_links(knet).await;
             } else if let Err(error) = node.reconfigure(self.config(), Some(Box::new(knet))).await {
@@ -405,6 +408,7 @@ impl PeerDirectory {
                     self.on_heard(id.into(), address);
                 }
             }
+            // Only the replicated cluster cares about this news, and it has seen the news already.
             News::Contact(Contact::Retired) => {}
         }
     }
@@ -416,6 +420,8 @@ impl PeerDirectory {
         // The addresses of the second link are fixed.
         links.retain(|status| status.link == 0);
         introduce(node, &links).await;
+        // A working link shows that the IP version is right, so the node's own name isn't needed
+        // any more.
         self.own_name
             .take_if(|_| links.iter().any(|link| link.is_up));
         if let Some(own) = self.own_name.clone().filter(|_| self.own_lookup.is_empty()) {
@@ -433,6 +439,8 @@ impl PeerDirectory {
         }
         let count = self.entries.len();
         self.entries.retain(|_, entry| {
+            // A node that is only known from its own pings would otherwise take up one of the
+            // limited entries for ever.
             let is_wanted = self.listed.is_some() || !entry.known_addresses().is_empty();
             is_wanted || entry.last_heard.elapsed() < UNLISTED_TIMEOUT
         });
@@ -474,8 +482,7 @@ impl PeerDirectory {
         });
     }
 
-    /// Handles the result of a name lookup. A silent node's link moves on to the next address in
-    /// `bootstrap`, in rotation.
+    /// Handles the result of a name lookup, and moves a silent node's link on to another address.
     fn on_resolved(&mut self, id: u32, mut found: Vec<SocketAddr>) {
         let (Some(entry), Some(listen)) = (self.entries.get_mut(&id), &self.bound) else {
             return;
@@ -486,6 +493,8 @@ impl PeerDirectory {
         if found.is_empty() {
             self.other_version = first.or(self.other_version);
         }
+        // A name may have several addresses, of which only some work. They are tried in rotation,
+        // which needs an order that doesn't depend on the resolver.
         found.sort_unstable();
         let was_unknown = std::mem::replace(&mut entry.is_unresolved, found.is_empty());
         if let Some(place) = entry
@@ -503,6 +512,8 @@ impl PeerDirectory {
         if let Some(next) =
             next.filter(|address| entry.may_move() && Some(**address) != entry.address)
         {
+            // A rotation among the same addresses isn't logged, because it goes on for as long as
+            // the node is down.
             if entry
                 .address
                 .is_none_or(|address| !found.contains(&address))
@@ -514,15 +525,17 @@ impl PeerDirectory {
         }
     }
 
-    /// Handles a hint that node `id` is at the address `from`. The packet may be a replay, so the
-    /// hint only redirects the link to a node that doesn't answer, and only for a while.
+    /// Handles a hint that node `id` is at the address `from`.
     fn on_heard(&mut self, id: u32, from: SocketAddr) {
+        // A packet from the node's second address says nothing about the first link.
         let Some(entry) = self
             .entry(id)
             .filter(|entry| entry.second_address != Some(from))
         else {
             return;
         };
+        // The packet may be a replay, so the hint only redirects the link to a node that doesn't
+        // answer, and only for a while.
         let is_unheard = entry.pongs == 0 && entry.last_heard.elapsed() > PERIOD;
         if entry.address == Some(from) {
             entry.retain_address();

@@ -53,6 +53,8 @@ pub(crate) async fn with_socket(
     };
     let mut node = launch.await?;
     if let Some(socket) = socket {
+        // The socket's task only gets a weak reference. A handle of its own would keep the node
+        // running after the program has dropped its last handle.
         let inner = Arc::new(node.clone());
         host::spawn(socket.serve(Arc::downgrade(&inner)));
         node.admin = Some(inner);
@@ -62,7 +64,6 @@ pub(crate) async fn with_socket(
 
 /// A bound admin socket.
 struct AdminSocket {
-    /// The socket.
     listener: Listener,
     /// Keeps other nodes from replacing the socket.
     _lock: files::Lock,
@@ -137,6 +138,7 @@ async fn serve_client(mut client: Client, node: Weak<ReplicatedNode>) -> io::Res
         }
         _ => return Ok(()),
     };
+    // These two requests only show the state, so they leave no line in the log.
     if !matches!(request, Request::Overview | Request::Metrics) {
         info!("an operator asks for {request:?}");
     }
@@ -151,10 +153,12 @@ async fn serve_client(mut client: Client, node: Weak<ReplicatedNode>) -> io::Res
             report(&mut client, Err(text(ReadinessError::Hung))).await;
         }
         Request::Backup(directory) => {
-            for_each_replica(&mut client, &node, |name| back_up(name, &directory)).await;
+            for_each_replica(&mut client, &node, |replica| back_up(replica, &directory)).await;
         }
         Request::Compare => for_each_replica(&mut client, &node, compare).await,
         Request::Drain => {
+            // A drain only completes with a majority, so without a majority the operator would wait
+            // for ever.
             let step = tokio::select! {
                 step = drain(&node) => step,
                 why = lost_majority(&node) => Err(format!("node {me} is drained, but can't hand its items over: {why}")),
@@ -296,8 +300,11 @@ async fn compare(replica: Remote) -> Step {
         let status = replica.status().await.map_err(text)?;
         let missing =
             &(&status.voters | &status.members) - &status.digests.keys().copied().collect();
+        // This node has its own digest. The time that this took is the measure for how long the
+        // other nodes may need.
         if status.compared > before {
             deadline = deadline.min(Instant::now() + 2 * began.elapsed() + DIGEST_TIME);
+            // Absent voters can't answer, so only members are waited for.
             if missing.is_disjoint(&status.members) || Instant::now() >= deadline {
                 break (status, missing);
             }

@@ -40,7 +40,6 @@ pub(super) type KeyChange = (Credentials, oneshot::Sender<()>);
 
 /// The channels of the directory's task.
 pub(super) struct Channels {
-    /// The node's event loop.
     pub(super) node: NodeHandle,
     /// The queue to the node's coordinator.
     pub(super) coordination: mpsc::UnboundedSender<Request>,
@@ -106,6 +105,8 @@ impl AgreedPeers {
                 warn!(
                     "the file `{FILE}` has format {format} and not format {FORMAT}, so it is neither used nor changed"
                 );
+                // Another release has written the file, and may need it again. Without a path,
+                // nothing overwrites it.
                 this.path = None;
                 return this;
             }
@@ -133,11 +134,10 @@ impl AgreedPeers {
 
     /// Switches to the new credentials at once if `fingerprint` shows that the node was already
     /// using them before its restart.
-    ///
-    /// The node never switches in the other direction. After a rollback, its two keys may be given
-    /// in the opposite order. If it then sent packets with the key that was only tried out, every
-    /// node that still accepts that key would change to it.
     fn resume_key(&mut self, fingerprint: u32) {
+        // The node never switches in the other direction. After a rollback, its two keys may be
+        // given in the opposite order. If it then sent packets with the key that was only tried
+        // out, every node that still accepts that key would change to it.
         if let Some(next) = self
             .directory
             .next_credentials
@@ -152,7 +152,7 @@ impl AgreedPeers {
         self.directory
             .entries
             .values_mut()
-            .for_each(|replica| replica.agreed = None);
+            .for_each(|entry| entry.agreed = None);
         for (id, address) in peers {
             if let Ok(place) = Address::from(address).of_peer(id)
                 && let Some(entry) = self.directory.entry(id)

@@ -61,7 +61,6 @@ impl From<ClusterInput> for Request {
 
 /// The event loop's state for replicas, leaders and shards.
 pub(crate) struct Coordination {
-    /// The queue of requests.
     queue: mpsc::UnboundedReceiver<Request>,
     /// The requests that were taken from the queue, but aren't handled yet.
     taken: VecDeque<Request>,
@@ -102,8 +101,7 @@ impl Coordination {
         }
     }
 
-    /// Turns requests into inputs. It stops after a request that opens a replica, as later requests
-    /// may need that replica.
+    /// Turns requests into inputs.
     fn handle_requests(&mut self, core: Option<&Coordinator>) {
         while let Some(request) = self.taken.pop_front() {
             match request {
@@ -113,12 +111,15 @@ impl Coordination {
                     }
                     self.replicas.insert(ReplicaId::REGISTRY, hosted);
                     self.inputs.push_back(Input::Start(start));
+                    // Later requests may need this replica, so they wait until the core has opened
+                    // it.
                     break;
                 }
                 Request::Open(id, hosted, input, reply) => {
                     self.replicas.insert(id, hosted);
                     self.opening = Some((id, reply));
                     self.inputs.push_back(input);
+                    // As above, later requests wait for the replica.
                     break;
                 }
                 Request::Replica(id, message) => {
@@ -279,6 +280,8 @@ impl CoordinationRunner for Coordination {
         if let Some(publisher) = &mut self.publisher {
             publisher.flush(node);
         }
+        // Dropping the senders releases the barriers. This comes last, so that their callers find
+        // everything published.
         self.flushes.clear();
     }
 

@@ -108,6 +108,7 @@ impl ReplicatedNode {
         self.flush().await;
         let me = self.me().0;
         let is_done = move |view: &View| {
+            // A call of `undrain` in the meantime ends the wait too.
             !view.is_drained || view.registry.owned().all(|(.., owner)| owner.node != me)
         };
         self.runtime

@@ -45,6 +45,8 @@ impl Heartbeat {
     /// Returns true if a call into a replica's state has been running since the previous check.
     fn is_stuck(&self) -> bool {
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        // Unlike `any`, a fold visits every state. Each has to remember its current call for the
+        // next check.
         states.iter_mut().fold(false, |is_stuck, (state, last)| {
             let call = state.upgrade().and_then(|state| state.current_call());
             let is_same = std::mem::replace(last, call) == call && call.is_some();

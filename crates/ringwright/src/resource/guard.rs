@@ -19,7 +19,6 @@ use tokio::time::timeout_at;
 /// resource stays valid until the resource has been stopped, or the node has ended.
 #[derive(Clone, Debug)]
 pub struct ResourceGuard {
-    /// The fencing token.
     pub(super) token: u64,
     /// The lease, which the node's thread renews.
     pub(super) lease: Arc<Lease>,
@@ -31,7 +30,6 @@ pub(super) struct Lease {
     /// The node's clock. It is only read while `state` is locked, so that no renewal can follow a
     /// check that has found the lease expired.
     clock: Clock,
-    /// What changes.
     state: Mutex<State>,
     /// Wakes the waiting tasks when they may have to return earlier than they expected.
     changed: Notify,
@@ -90,6 +88,8 @@ impl Lease {
     /// thread may be too slow to report the end.
     async fn wait(&self, or_stopping: bool) {
         loop {
+            // The future is created before the check, so that a change between the check and the
+            // wait still wakes it.
             let changed = self.changed.notified();
             match self.end(or_stopping) {
                 None => return,

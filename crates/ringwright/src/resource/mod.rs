@@ -102,13 +102,15 @@ impl Declared {
         own.declaration = supervisor.declaration().clone();
         let mut addresses = Addresses::default();
         let list = agreement.peer_list();
+        // A simulated machine has no kernel to hold addresses, so there the runner handles them
+        // like resources without an agent.
         if own.declaration.addresses().next().is_some() && host::simulated().is_none() {
             supervisor.leave_addresses_to_caller();
             let ip = |text: &String| Some(text.parse::<SocketAddr>().ok()?.ip());
             let hosts = list
                 .peers
                 .values()
-                .filter_map(|resource| ip(resource.address.as_ref()?));
+                .filter_map(|peer| ip(peer.address.as_ref()?));
             let hosts = hosts.collect();
             addresses = host::on_disk(|| Addresses::open(hosts))
                 .await

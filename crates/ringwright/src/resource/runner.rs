@@ -46,7 +46,6 @@ type Order = (TaskId, Call, Duration);
 
 /// The event loop's state for the program's resources.
 pub(super) struct Runner {
-    /// This node's id.
     me: NodeId,
     /// The queue to each agent's task, by the resource's name. It never has more than one order.
     agents: BTreeMap<String, mpsc::UnboundedSender<Order>>,
@@ -54,7 +53,6 @@ pub(super) struct Runner {
     simulated_addresses: BTreeMap<String, IpAddr>,
     /// The program's function for fencing.
     fence: Option<FenceCallback>,
-    /// The program's runtime.
     runtime: Handle,
     /// The cluster's name, whether it can fence, and its rule for quorum, which a search has to
     /// know.
@@ -67,7 +65,6 @@ pub(super) struct Runner {
     is_on_standby: bool,
     /// The callers of `set_standby`, each with its argument.
     callers: Vec<(bool, oneshot::Sender<()>)>,
-    /// The sending end of `messages`.
     pub(super) sender: mpsc::Sender<Message>,
     /// The messages from the program's runtime.
     messages: mpsc::Receiver<Message>,
@@ -145,10 +142,14 @@ impl Runner {
             Message::Standby(is_on, reply) => {
                 node.handle_input(clock.now(), Input::Standby(is_on))
                     .expect("the node has resources");
+                // The calls with the opposite argument have been reversed, so what they wait for
+                // will never come.
                 self.answer_callers(!is_on);
                 self.callers.push((is_on, reply));
             }
             Message::Add(declared, agent, runtime, reply) => {
+                // A resource of the same name may just have been withdrawn. Its agent has to go
+                // first, or the new agent would be removed in its place.
                 self.finish_withdrawals(node);
                 let (resource, constraints) = *declared;
                 let input = Input::Declare(resource.clone(), constraints);
@@ -350,8 +351,7 @@ fn tell_ownership(resource: &str, token: Option<u64>) {
     });
 }
 
-/// Makes the calls of one agent, until the node has ended. Then stops the resource if it is still
-/// started.
+/// Makes the calls of one agent, until the node has ended.
 async fn serve(
     name: String,
     agent: SharedAgent,
@@ -391,6 +391,7 @@ async fn serve(
             .send(Message::Done(id, make(call, limit).await))
             .await;
     }
+    // The node has ended while the resource was started, so no order to stop will come.
     if let Some(limit) = stop_limit {
         make(Call::Stop, limit).await;
     }

@@ -30,9 +30,7 @@ const KEY_MAX: usize = 255;
 pub struct ShardsBuilder<T> {
     /// The node that becomes a candidate.
     node: ReplicatedNode,
-    /// The assignment's name.
     name: String,
-    /// The items.
     items: Vec<T>,
     /// How long this node may take to release an item that is moved away.
     grace: Duration,
@@ -93,6 +91,8 @@ impl<T: Serialize> ShardsBuilder<T> {
     /// Sets how long the program may take to drop an item's guards after [`OwnerGuard::ending`] has
     /// returned. After that, the item is taken away anyway. Default: 1 s.
     pub fn grace(mut self, time: Duration) -> Self {
+        // The cap, of over a century, keeps a deadline from overflowing if the program passes
+        // `Duration::MAX`.
         self.grace = time.min(Duration::from_hours(1 << 20));
         self
     }

@@ -39,7 +39,6 @@ pub(super) struct Ownership {
     pub(super) phase: watch::Sender<Phase>,
     /// When the node's lease ends, as the time since the start of `clock`.
     pub(super) until: watch::Receiver<Duration>,
-    /// The node's clock.
     pub(super) clock: Clock,
 }
 
@@ -63,6 +62,8 @@ impl Ownership {
 
     /// Returns a guard for the item, unless the item is recalled or lost.
     pub(super) fn guard(self: &Arc<Self>, candidacy: &Arc<CandidacyHandle>) -> Option<OwnerGuard> {
+        // The receiver is created before the check. A recall that comes in between then either
+        // shows here, or waits for this guard.
         let phase = self.phase.subscribe();
         let is_held = *phase.borrow() == Phase::Held && self.is_valid();
         is_held.then(|| OwnerGuard {
@@ -102,7 +103,6 @@ impl Ownership {
 /// [`ReplicatedNode::shards`](crate::replication::ReplicatedNode::shards) have examples.
 #[derive(Clone, Debug)]
 pub struct OwnerGuard {
-    /// The ownership that this guard stands for.
     ownership: Arc<Ownership>,
     /// Whether the item is held, recalled or lost.
     phase: watch::Receiver<Phase>,

@@ -169,8 +169,7 @@ impl Leader {
     pub async fn changed(&mut self) -> Result<Option<Owner>, Ended> {
         loop {
             let now = self.now();
-            if std::mem::replace(&mut self.seen, now.map(|ownership| ownership.token)) != self.seen
-            {
+            if std::mem::replace(&mut self.seen, now.map(|owner| owner.token)) != self.seen {
                 return Ok(now);
             }
             self.node.cluster.changed(&mut self.registry).await?;

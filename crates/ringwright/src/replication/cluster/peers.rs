@@ -82,6 +82,7 @@ impl ReplicatedNode {
         };
         match timeout(CHANGE_TIMEOUT, served).await {
             Ok(Ok(true)) => Ok(()),
+            // The node has quorum, but has joined a cluster that existed before.
             Ok(Ok(false)) => Err(BootstrapRefusal::AlreadyBootstrapped.into()),
             Ok(Err(_)) => Err(cluster.ended().into()),
             Err(_) => {
@@ -314,6 +315,7 @@ impl ReplicatedNode {
         // have to store a new entry. Releasing no token changes nothing else.
         let probe = cluster.apply(Command::Release(BTreeSet::new())).await;
         probe.map_err(|error| match error {
+            // Only the probe's outcome is unknown. The caller's change has certainly not been made.
             ClusterError::Unknown(waiting) => ClusterError::Unavailable(waiting),
             other => of_registry(other),
         })?;
@@ -356,6 +358,7 @@ impl ReplicatedNode {
     ) -> Result<(), ClusterError<PeerRefusal>> {
         let (old, new) = (old.into(), new.into());
         self.add_peer(new, address).await?;
+        // Only the address has changed, so there is no old peer to remove.
         if old == new {
             return Ok(());
         }

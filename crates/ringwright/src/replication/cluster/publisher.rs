@@ -35,7 +35,6 @@ pub(crate) struct PublishedChannels {
 
 /// The event loop's ends of the channels in [`PublishedChannels`].
 pub(crate) struct Publisher {
-    /// This node's id.
     me: u32,
     /// The node's clock, with which guards compare the lease.
     clock: Clock,
@@ -55,13 +54,9 @@ pub(crate) struct Publisher {
     lease: Duration,
     /// When this process's lease ends, as the time since the start of `clock`.
     until: watch::Sender<Duration>,
-    /// See [`PublishedChannels::view`].
     view: watch::Sender<View>,
-    /// See [`PublishedChannels::registry`].
     registry: watch::Sender<Option<Arc<Registry>>>,
-    /// See [`PublishedChannels::members`].
     members: watch::Sender<Peers>,
-    /// See [`PublishedChannels::ownerships`].
     ownerships: watch::Sender<Ownerships>,
 }
 

@@ -82,6 +82,7 @@ impl ReplicatedNode {
                         .commands
                         .extend((!is_registry).then_some((replica.name, commands)));
                 }
+                // This replica needs no recovery, but other replicas still may.
                 Err(ClusterError::Refused(RecoverRefusal::HasMajority)) => {}
                 // A refusal would claim that the whole call has changed nothing.
                 Err(ClusterError::Refused(_)) if is_changed => {

@@ -34,9 +34,7 @@ pub struct Change<Command, Reply> {
 /// A [`Change`] as the history keeps it.
 #[derive(Clone, Debug)]
 pub(super) struct EncodedChange {
-    /// The command's index.
     index: u64,
-    /// The command's agreed time.
     time: Duration,
     /// The encoded command, followed by the encoded reply.
     bytes: Bytes,
@@ -101,6 +99,8 @@ impl History {
             assert!(change.index > self.last, "a change is repeated");
             (self.last, self.bytes) = (change.index, self.bytes + change.size());
             self.changes.push_back(change);
+            // The newest change stays even if it exceeds the limit by itself, so that a reader that
+            // keeps up never falls behind.
             while self.bytes > self.bytes_max && self.changes.len() > 1 {
                 let oldest = self.changes.pop_front().expect("there are several");
                 (self.after, self.bytes) = (oldest.index, self.bytes - oldest.size());
@@ -157,7 +157,6 @@ pub struct Changes<S> {
     after: u64,
     /// The history's generation when the reader began.
     generation: u64,
-    /// The type of the state.
     state: PhantomData<fn() -> S>,
 }
 

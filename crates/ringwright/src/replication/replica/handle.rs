@@ -35,7 +35,6 @@ const IN_FLIGHT_KIB_MAX: u32 = 4096;
 
 /// A replica whose files are open, but that hasn't been started on a node yet.
 pub(crate) struct PreparedReplica {
-    /// The replica's name.
     name: String,
     /// The state, the log and the files.
     opened: open::OpenedReplica,

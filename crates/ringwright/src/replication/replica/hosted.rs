@@ -60,7 +60,6 @@ struct GatheredRequests {
     commands: Vec<(Vec<u8>, Option<Condition>)>,
     /// The callers of these commands, until the commands have been given their numbers.
     callers: Vec<Caller>,
-    /// The linearizable queries.
     reads: Vec<Query>,
     /// The other queries.
     peeks: Vec<Query>,
@@ -78,7 +77,6 @@ pub(super) struct HandleChannels {
 
 /// The facts about a replica that never change while it runs.
 pub(super) struct Description {
-    /// The name that the program has given.
     pub(super) name: String,
     /// The path of the log; `None` for a replica in memory.
     pub(super) path: Option<PathBuf>,
@@ -111,7 +109,6 @@ pub(crate) struct HostedReplica {
     gathered: GatheredRequests,
     /// The waiting calls other than commands, by number.
     calls: VecMap<u64, Call>,
-    /// The number of the last call.
     last_call: u64,
     /// What the replica is waiting for. It is computed at most once in each turn of the event loop,
     /// when a call times out.
@@ -126,7 +123,6 @@ pub(crate) struct HostedReplica {
     has_unknown_command: bool,
     /// The committed voters that were logged last.
     voters: Voters,
-    /// The channels to the replica's handle.
     ends: HandleChannels,
 }
 
@@ -197,6 +193,8 @@ impl HostedReplica {
                     .reply
                     .map(|reply| reply.send(Err(ApplyError::WrongState)));
             }
+            // The commands that were gathered in this turn haven't reached the replica yet, so they
+            // have to be counted against its room here.
             Message::Command(.., caller)
                 if core
                     .replica(id)
@@ -453,13 +451,14 @@ impl HostedReplica {
         self.waiting.get_or_insert_with(find).clone()
     }
 
-    /// Says why the replica takes no commands. Every first start has to wait for the other voters,
-    /// so that wait only becomes a warning if it lasts.
+    /// Says why the replica takes no commands.
     fn log_unavailability(&mut self, core: &Coordinator) {
         use UnavailabilityReason::{FirstStart, NoMajority, NotCreated, NotFounded};
         let waiting = self.waiting_reason(core);
         let line = format!("{} takes no commands{waiting}", self.name);
         self.delayed_warning = None;
+        // Every first start has to wait for the other voters, so that wait only becomes a warning
+        // if it lasts. Otherwise readers would learn to skip the warnings.
         let is_starting = match waiting.unavailability {
             Some(FirstStart | NotFounded | NotCreated) => true,
             Some(NoMajority) => !self.has_served,
@@ -607,6 +606,8 @@ impl HostedReplica {
         }
         let applied = replica.commands();
         let changes = &self.ends.changes;
+        // After a panic, the state goes back to its snapshot and applies the same commands again.
+        // The published index must not fall meanwhile.
         changes.send_if_modified(|known| std::mem::replace(known, applied.max(*known)) < applied);
     }
 

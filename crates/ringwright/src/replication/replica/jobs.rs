@@ -71,6 +71,8 @@ impl Snapshot {
             state.snapshot_check(),
         );
         Box::new(move || {
+            // The copy is rebuilt from the last snapshot. Undetected damage in that file would end
+            // up in the new snapshot, under a valid checksum.
             if let Some((id, _)) = last.as_ref().filter(|(id, slot)| !slot.holds(*id, 0)) {
                 return Some(JobResult::Compacted(
                     Err(io::Error::other("the last one is damaged")),
@@ -102,6 +104,8 @@ impl Snapshot {
                     &mut writer,
                 )?;
                 let id = writer.finish(format)?;
+                // The log will be cut behind this snapshot, so the snapshot has to prove readable
+                // first.
                 check(&mut writer.slot.reader(0, id.len))?;
                 Ok(Some((id, writer.slot)))
             };
@@ -121,6 +125,7 @@ pub(super) struct Comparison {
 impl Comparison {
     /// Like [`Snapshot::begin`].
     pub(super) fn begin(self, state: &mut dyn DynMachine, stored: u64) -> FileJob {
+        // The state's own store is ahead of the log, so its digest would belong to another index.
         if stored > self.compaction.commands {
             return Box::new(|| Some(JobResult::Digested(Ok(None))));
         }
@@ -156,9 +161,6 @@ pub(super) fn rescue(log: &Path, snapshots: &[Arc<Slot>], reason: &str) -> io::R
 }
 
 /// Replaces a state by a verified snapshot whose last command has the index `commands`.
-///
-/// A store that has later commands may be the only place that has them, so its content is first
-/// written to a file beside the snapshot.
 pub(super) fn replace_state(
     state: &mut dyn DynMachine,
     slot: &Slot,
@@ -166,6 +168,8 @@ pub(super) fn replace_state(
     commands: u64,
 ) -> io::Result<()> {
     let stored = state.stored_index()?;
+    // A store that has later commands may be the only place that has them, so its content is first
+    // written to a file beside the snapshot.
     if let Some(path) = slot.path().filter(|_| stored > commands) {
         let aside = files::unused_name(&path.with_extension("store"), "replaced");
         let mut writer = Writer::to_file(aside.clone(), FileKind::Snapshot);
@@ -192,7 +196,6 @@ pub(super) fn replace_state(
 
 /// A snapshot that is about to replace a state.
 pub(super) struct SnapshotLoad {
-    /// The id of the snapshot.
     pub(super) id: Id,
     /// The number of commands in it.
     pub(super) commands: u64,
@@ -238,7 +241,6 @@ pub(super) struct Files {
     pub(super) error: Option<io::ErrorKind>,
     /// True during the pause after a failed write.
     is_paused: bool,
-    /// All snapshots.
     snapshots: Snapshots,
     /// The snapshot that is being fetched from another node, while no job is writing to it.
     download: Option<Writer>,
@@ -367,6 +369,7 @@ impl Files {
     /// Writes a part of a snapshot that this node is fetching, and verifies the checksum after the
     /// last part.
     pub(super) fn write_part(&mut self, id: Id, offset: u64, bytes: Bytes) {
+        // A part at offset 0 begins a new download, which replaces any unfinished download.
         let begun = self.download.take().filter(|_| offset > 0);
         let writer = begun.map_or_else(|| self.snapshots.writer(), Ok);
         self.spawn(move || {
@@ -458,6 +461,8 @@ impl Files {
         if self.in_memory {
             return self.last.take().map(ReplicaInput::Saved);
         }
+        // Only one write runs at a time, and it takes the file along. The records that arrive
+        // meanwhile share the next write and its sync.
         let mut file = self
             .file
             .take_if(|_| !self.unsaved.records.is_empty() && !self.is_paused)?;
@@ -467,6 +472,7 @@ impl Files {
             let mut write = || {
                 if let Some((reason, snapshots)) = &unsaved.rescue {
                     rescue(file.path(), snapshots, reason)?;
+                    // The files are safe now, so a retry of the write must not rescue them again.
                     unsaved.rescue = None;
                 }
                 file.write(&unsaved.records).map(|()| last)
@@ -566,6 +572,7 @@ impl Files {
             self.name
         );
         records.append(&mut self.unsaved.records);
+        // A record with the whole log makes all earlier records unnecessary.
         let whole = records.iter().rposition(Record::is_whole_log);
         self.unsaved = Unsaved {
             records: records.split_off(whole.unwrap_or(0)),

@@ -30,7 +30,6 @@ static ZEROS: [u8; 256 << 10] = [0; 256 << 10];
 
 /// The file of a replica's log.
 pub(crate) struct LogFile {
-    /// The file's path.
     path: PathBuf,
     /// The file and its identity; `None` until a whole log is written.
     file: Option<(File, u64)>,
@@ -64,6 +63,8 @@ fn set_tripwire(log: &Path) -> io::Result<()> {
     files::remove(&draft)?;
     let file = files::open_or_create(&draft)?;
     file.write_all_at(&FileKind::Tripwire.header(), 0)?;
+    // A tripwire without its old time would make each later start take the log for a copy. The log
+    // is better off without one.
     if file.set_modified(TRIPWIRE_TIME).is_err()
         || file.metadata()?.modified > Some(TRIPWIRE_TIME + TRIPWIRE_SLACK)
     {
@@ -188,6 +189,8 @@ impl LogFile {
                 .unsynced
                 .get_or_insert_with(|| (batch(records, *identity), records.len()));
             let len = self.len + bytes.len() as u64;
+            // The file grows ahead of the records, so that most syncs needn't also write a new
+            // length.
             if len + COMMIT_MARKER_LEN as u64 > self.end {
                 let end = padded_len(len + ZEROS.len() as u64);
                 file.set_len(end)?;
@@ -199,6 +202,8 @@ impl LogFile {
             file.write_all_at(bytes, self.len)?;
             file.sync_data()?;
             self.len = len;
+            // The repeated batch only had the records of the failed attempt. The records that have
+            // come since follow in a batch of their own.
             let Some(rest) = records.get(*count..).filter(|rest| !rest.is_empty()) else {
                 return Ok(());
             };

@@ -63,8 +63,7 @@ pub(super) fn mark_stopped(log: &Path, why: &Ended) -> io::Result<()> {
     .map(drop)
 }
 
-/// Returns why a log was stopped permanently, if it was. If an operator has deleted the log since,
-/// the marker file is removed.
+/// Returns why a log was stopped permanently, if it was.
 fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
     let mark = path.with_extension(STOPPED);
     let bytes = files::read(&mark)?.unwrap_or_default();
@@ -75,6 +74,8 @@ fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
     let found = REASONS
         .into_iter()
         .find(|(word, _)| word.as_bytes() == text);
+    // An operator has deleted the log since. The marker was about that log, and must not stop the
+    // new one.
     if found.is_some() && log.is_empty() {
         return files::remove(&mark).map(|()| None);
     }
@@ -83,7 +84,6 @@ fn read_mark(path: &Path, log: &Log) -> io::Result<Option<Ended>> {
 
 /// A replica whose files have been read, before it is started.
 pub(super) struct OpenedReplica {
-    /// The program's state.
     pub(super) state: Box<dyn DynMachine>,
     /// The index of the state's last command, if the log has no snapshot and the state isn't new.
     commands: Option<u64>,
@@ -97,7 +97,6 @@ pub(super) struct OpenedReplica {
     pub(super) file: Option<LogFile>,
     /// True if the first write must be the whole log.
     pub(super) needs_whole_log: bool,
-    /// The snapshot files.
     pub(super) snapshots: Snapshots,
     /// The highest fencing token of the cluster whose backup the state was restored from; 0 without
     /// a restore.
@@ -124,9 +123,6 @@ pub(crate) fn log_path(directory: &Path, name: &str) -> PathBuf {
 
 /// Takes both locks on a log: the lock that marks it as in use, and the lock that every writer must
 /// hold.
-///
-/// The first lock is released as soon as the replica ends. Its last writes may take any time after
-/// that, so the next replica waits for the second lock instead of failing.
 async fn lock(directory: &Path, log: &Path) -> Result<(Option<Lock>, Lock), OpenError> {
     let (mut claim, mut attempts) = (None, 0);
     loop {
@@ -150,6 +146,9 @@ async fn lock(directory: &Path, log: &Path) -> Result<(Option<Lock>, Lock), Open
         }
         attempts += 1;
         if attempts == CLAIM_ATTEMPTS {
+            // The first lock is released as soon as a replica ends, so its holder is still running.
+            // The replica's last writes may take any time after that, so the second lock is awaited
+            // without a limit.
             if claim.is_none() {
                 return Err(OpenError::Locked(log.with_extension("lock")));
             }
@@ -227,6 +226,8 @@ impl OpenedReplica {
             Some((Some(id), _)) if self.snapshots.get(id).is_none() => {
                 Some("its snapshot is missing or damaged")
             }
+            // The log has no snapshot file, because it relies on the state's own store for the
+            // commands that it has dropped. That store has to have them all.
             Some((None, _)) if self.state.has_own_store() && self.stored < log.last_executed() => {
                 Some("its store has lost commands")
             }
@@ -333,9 +334,6 @@ impl OpenedReplica {
 
 /// Replaces the state by a backup of the replica `name`. Returns `None` if the file is missing, or
 /// if the state's own store has other data.
-///
-/// Neither is an error, because a node may lose its log long after the restore, and must still be
-/// able to join its cluster.
 fn restore(path: &Path, name: &str, state: &mut dyn DynMachine) -> io::Result<Option<Manifest>> {
     let (backup, stored, path) = (
         Backup::open(path, name)?,
@@ -343,6 +341,8 @@ fn restore(path: &Path, name: &str, state: &mut dyn DynMachine) -> io::Result<Op
         path.display(),
     );
     let why = match backup {
+        // A store that is exactly at the backup's index may stem from an earlier attempt at this
+        // restore.
         Some(backup) if [0, backup.manifest.commands].contains(&stored) => {
             backup.load(state)?;
             let Manifest {
@@ -356,6 +356,8 @@ fn restore(path: &Path, name: &str, state: &mut dyn DynMachine) -> io::Result<Op
         Some(_) => "isn't restored, because the store isn't empty",
         None => "is missing",
     };
+    // Neither case is an error, because a node may lose its log long after the restore, and must
+    // still be able to join its cluster.
     error!(
         "the backup {path} {why}. This node joins the replica if that exists, but doesn't create it"
     );

@@ -127,7 +127,6 @@ impl Slot {
 
 /// Reads a range of a slot.
 struct Reader<'a> {
-    /// The slot.
     slot: &'a Slot,
     /// The offset of the next byte.
     offset: u64,
@@ -147,7 +146,6 @@ impl Read for Reader<'_> {
 
 /// Fills a slot from its beginning.
 pub(crate) struct Writer {
-    /// The slot that is being filled.
     pub(super) slot: Arc<Slot>,
     /// The kind of file, for its header.
     kind: FileKind,
@@ -223,9 +221,8 @@ pub(super) struct Snapshots {
 }
 
 impl Snapshots {
-    /// Finds the snapshot `wanted` among the files next to the log, if it is intact. The other
-    /// files are left over from earlier snapshots, and are removed. But if the log is damaged or
-    /// missing, or its snapshot is, they are kept under other names.
+    /// Finds the snapshot `wanted` among the files next to the log, if it is intact, and clears the
+    /// other files away.
     pub(super) fn open(
         log: &Path,
         lock: &Lock,
@@ -262,6 +259,8 @@ impl Snapshots {
             files::sync_name(log)?;
         }
         for path in others {
+            // The other files are normally left over from earlier snapshots. But if the log is
+            // damaged or missing, or its snapshot is, they may be all that remains of the state.
             if is_log_lost || wanted.is_some() && this.kept.is_empty() {
                 files::set_aside(&path)?;
             } else {
@@ -312,6 +311,8 @@ impl Snapshots {
     ) -> Option<(usize, Arc<Slot>)> {
         self.kept.retain(|id, _| is_needed(*id));
         self.slots.iter_mut().find_map(|(number, slot)| {
+            // Jobs, writers and `kept` each hold a clone, so a count of 1 means that only this map
+            // still knows the slot.
             let unused = slot.take_if(|slot| Arc::strong_count(slot) == 1)?;
             Some((*number, unused))
         })

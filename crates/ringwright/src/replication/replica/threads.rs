@@ -75,6 +75,8 @@ impl Threads {
         }
         let mut queue = self.disk.lock().unwrap_or_else(PoisonError::into_inner);
         queue.waiting.push_back(job_with_report(mailbox, job));
+        // All threads are busy. Each takes further jobs until the queue is empty, so this job isn't
+        // forgotten.
         if queue.threads == DISK_THREADS {
             return;
         }
@@ -83,6 +85,8 @@ impl Threads {
         let disk = self.disk.clone();
         let next = move || {
             let mut queue = disk.lock().unwrap_or_else(PoisonError::into_inner);
+            // A thread signs off under the same lock under which it finds the queue empty.
+            // Otherwise a job could be queued for a thread that is about to end.
             queue.threads -= usize::from(queue.waiting.is_empty());
             queue.waiting.pop_front()
         };
@@ -90,8 +94,7 @@ impl Threads {
     }
 
     /// Returns the snapshot thread with the least work; `None` in a simulation, or if no thread can
-    /// be started. The first idle thread is preferred, because the allocator keeps freed memory
-    /// separately for each thread, and a state may be large.
+    /// be started.
     fn snapshot_thread(&self) -> Option<Arc<mpsc::Sender<Call>>> {
         let mut threads = self
             .snapshots
@@ -107,6 +110,8 @@ impl Threads {
                 .spawn(|| calls.into_iter().for_each(|call| call()));
             threads.extend(started.map(|_| Arc::new(sender)));
         }
+        // Among equals this takes the first thread, because the allocator keeps freed memory
+        // separately for each thread, and a state may be large.
         threads
             .iter()
             .min_by_key(|thread| Arc::strong_count(thread))
@@ -116,7 +121,6 @@ impl Threads {
 
 /// The jobs of one replica that make, load or hash its state. They run one after the other.
 pub(super) struct SnapshotJobs {
-    /// The node's threads.
     threads: Threads,
     /// The thread of the jobs that haven't ended, each of which keeps this reference alive.
     current: Weak<Shards>,
@@ -136,6 +140,8 @@ impl SnapshotJobs {
     /// Returns a function that queues a call behind this replica's earlier jobs; `None` if there is
     /// no thread.
     fn queue(&mut self) -> Option<impl FnOnce(Call) + use<>> {
+        // While this replica has a job on a thread, its next job goes to the same thread, which
+        // keeps them in order.
         let assignment = self
             .current
             .upgrade()

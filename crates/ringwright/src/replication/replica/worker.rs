@@ -61,9 +61,7 @@ impl Progress {
 
 /// Applies a batch of commands, counts each as a call in [`Progress`], and collects the changes.
 struct ObservedState<'a> {
-    /// The program's state.
     applier: &'a mut Applier,
-    /// Counts the calls.
     progress: &'a Progress,
     /// The changes of this batch.
     changes: Vec<EncodedChange>,
@@ -93,7 +91,6 @@ impl State for ObservedState<'_> {
 
 /// The state of the task.
 pub(super) struct Worker {
-    /// The program's state.
     applier: Applier,
     /// Sends results to the replica on the node's thread.
     mailbox: Mailbox,
