@@ -26,7 +26,6 @@ pub struct Files {
 /// One file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Inode {
-    /// The content.
     bytes: Vec<u8>,
     /// The modification time, since 1970.
     modified: Duration,
@@ -208,6 +207,8 @@ impl State {
                     self.cached.apply(&change);
                     self.dirty.push(change);
                 }
+                // A sync only covers its own file, or only the directories. So a missing sync of
+                // either shows after a power failure.
                 Call::Sync(inode) => {
                     for change in self.dirty.extract_if(.., |change| change.inode() == inode) {
                         self.durable.apply(&change);

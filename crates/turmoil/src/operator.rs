@@ -79,6 +79,7 @@ impl Operator {
         let mut steps = Vec::from_iter(is_lost.then_some(Step::SwitchOff));
         let (new, change, text) = if kind == FaultKind::RemovedNode {
             let mut removal = PeerChange::remove(old);
+            // Two nodes are left, and a pair needs a rule for quorum.
             if let [first, second] = list.peers.keys().copied().collect::<Vec<_>>()[..] {
                 removal = removal.quorum(Quorum::tie_breaker(*rng.pick(&[first, second])));
             }
@@ -105,6 +106,8 @@ impl Operator {
         list.peers.insert(new, peer);
         let call = Step::Call(change.quorum(list.quorum), text);
         let set_up = Step::SetUp(new, list.clone());
+        // Operators may start the new node before or after they list it, and both orders have to
+        // work.
         steps.extend(if rng.chance(500) {
             [set_up, Step::Wait(length / 4), call, Step::Join]
         } else {

@@ -89,13 +89,11 @@ impl Work {
 /// The record of the current run.
 #[derive(Debug, Default)]
 pub(crate) struct Recorder {
-    /// What has happened.
     pub(crate) timeline: Vec<Entry>,
     /// The first panic or difference between replicas, with its time.
     pub(crate) failure: Option<(Duration, String)>,
     /// The last panic outside the hosts. It only counts if it ends the test.
     pub(crate) panic_of_test: Option<String>,
-    /// What the cluster has done.
     pub(crate) work: Work,
     /// The changes of the list of nodes.
     pub(crate) operator: Operator,
@@ -198,6 +196,8 @@ impl Recorder {
         if self.timeline.len() == ENTRIES_MAX {
             self.timeline.drain(..ENTRIES_MAX / 2);
         }
+        // The host's next process begins without members, so its first view is recorded even if it
+        // equals the last one.
         if event == Event::ProcessEnded {
             self.members.remove(&host);
         }

@@ -87,12 +87,12 @@ impl Resource {
             let hosts = self
                 .hosts
                 .iter()
-                .filter(|(_, state)| !state.accepts_two_holders);
-            hosts.flat_map(|(host, state)| {
-                state
+                .filter(|(_, instance)| !instance.accepts_two_holders);
+            hosts.flat_map(|(host, instance)| {
+                instance
                     .held
                     .iter()
-                    .map(move |period| (&**host, state, period))
+                    .map(move |period| (&**host, instance, period))
             })
         };
         periods()
@@ -228,6 +228,7 @@ impl Resources {
             let is_wanted = resource.hosts.values().any(|instance| instance.nodes > 0)
                 && self.standby.is_empty()
                 && !self.optional.contains(name);
+            // A run may have several clusters, and each may run the resource once.
             if count == 0 && is_wanted || count > clusters.collect::<BTreeSet<_>>().len() {
                 misplaced.insert(name.clone(), count);
             }

@@ -43,7 +43,6 @@ pub(crate) enum Outgoing {
         expect(dead_code, reason = "only a `Cluster`'s network tracks sockets")
     )]
     Socket {
-        /// The address of the socket.
         address: SocketAddr,
         /// True if it was bound, false if it was closed.
         is_open: bool,
@@ -54,7 +53,6 @@ pub(crate) enum Outgoing {
         from: SocketAddr,
         /// The receiver's socket.
         to: SocketAddr,
-        /// The payload.
         bytes: Vec<u8>,
     },
 }
@@ -190,7 +188,6 @@ pub(crate) struct System {
     pub(crate) disk: Arc<Disk>,
     /// The current conditions, which tasks can watch.
     pub(crate) conditions: Arc<watch::Sender<Conditions>>,
-    /// The name of the host.
     pub(crate) name: Arc<str>,
     /// The only address that sockets may have; `None` for any.
     pub(crate) address: Option<IpAddr>,
@@ -472,13 +469,15 @@ impl host::SimulatedMachine for System {
         self.state()
             .blocker
             .as_ref()
-            .map(|runtime| runtime.own_tasks.clone())
+            .map(|blocker| blocker.own_tasks.clone())
             .unwrap_or_default()
     }
 
     fn on_spawn(&self, task: AbortHandle) {
         if PANIC_ENDS_RUNTIME {
             let tasks = &mut self.state().tasks;
+            // Finished tasks are only swept out when the list would have to grow, which keeps a
+            // spawn cheap.
             if tasks.len() == tasks.capacity() {
                 tasks.retain(|task| !task.is_finished());
             }
@@ -507,9 +506,7 @@ impl host::SimulatedMachine for System {
 /// A bound socket of a simulated machine.
 #[derive(Debug)]
 struct Socket {
-    /// The machine.
     system: System,
-    /// The address that the socket is bound to.
     address: SocketAddr,
     /// False if datagrams that exceed the MTU are reported instead of sent.
     may_fragment: bool,
@@ -524,6 +521,7 @@ impl Socket {
 
 impl Endpoint for Socket {
     fn send(&self, to: SocketAddr, datagram: &[u8]) {
+        // The IP header and the UDP header.
         let headers = if to.is_ipv6() { 48 } else { 28 };
         if !self.may_fragment && datagram.len() + headers > MTU as usize {
             return self

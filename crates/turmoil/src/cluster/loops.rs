@@ -262,6 +262,7 @@ impl EventLoops for Loops {
     }
 
     fn tick(&mut self, network: &Network) -> Vec<(Incarnation, Report)> {
+        // Only a program beside the nodes uses turmoil's own network.
         if !matches!(self.program, Program::Daemon(None)) {
             self.copy_cuts(network);
         }
@@ -273,8 +274,8 @@ impl EventLoops for Loops {
             let system = &host.system;
             assert!(!system.has_panicked(), "{}", system.panic_message());
             if let Some((engine, _)) = &host.process {
-                host.take_output(is_embedded, |output| {
-                    reports.push((engine.incarnation, output))
+                host.take_output(is_embedded, |report| {
+                    reports.push((engine.incarnation, report));
                 });
             }
         }

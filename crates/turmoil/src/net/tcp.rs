@@ -77,7 +77,6 @@ pub struct TcpStream {
 /// The reading half of a [`TcpStream`].
 #[derive(Debug)]
 pub struct OwnedReadHalf {
-    /// The connection.
     connection: Shared,
     /// Wakes the reader of a connection to a floating address.
     timer: Timer,
@@ -86,7 +85,6 @@ pub struct OwnedReadHalf {
 /// The writing half of a [`TcpStream`]. Dropping it closes this direction.
 #[derive(Debug)]
 pub struct OwnedWriteHalf {
-    /// The connection.
     connection: Shared,
     /// Wakes the writer of a connection to a floating address.
     timer: Timer,
@@ -141,6 +139,8 @@ impl TcpStream {
                     sleep(SYN_INTERVAL).await;
                 }
             };
+            // The address may move while the SYN is unanswered. A real client's next SYN would then
+            // reach the new holder.
             tokio::select! {
                 biased;
                 stream = turmoil::net::TcpStream::connect((holder, peer.port())) => {
@@ -293,6 +293,8 @@ impl Connection {
     }
 
     fn try_write(&mut self, mut bytes: &[u8]) -> io::Result<usize> {
+        // Destructors of a killed process may write, but a real process would send nothing any
+        // more.
         if is_process_dead() {
             return Ok(bytes.len());
         }

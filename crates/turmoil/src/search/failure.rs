@@ -35,7 +35,6 @@ pub struct Failure {
     /// The HTML page with the whole timeline, in `ringwright/` within cargo's target directory;
     /// `None` if none was written.
     pub page: Option<PathBuf>,
-    /// The text of the report.
     report: String,
 }
 
@@ -104,11 +103,9 @@ impl Failure {
 struct Line<'a> {
     /// The first of the events.
     first: &'a Entry,
-    /// What has happened.
     text: String,
     /// The hosts on which it has happened.
     hosts: BTreeSet<&'a str>,
-    /// The number of events.
     count: usize,
 }
 
@@ -139,6 +136,8 @@ fn merge_equal_events(timeline: &[Entry]) -> Vec<Line<'_>> {
         } else {
             1
         };
+        // Events are never merged across a fault's line, so that each stays on its own side of the
+        // fault.
         let mut recent = lines
             .iter_mut()
             .rev()

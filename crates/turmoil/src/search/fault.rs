@@ -212,11 +212,14 @@ impl Fault {
     /// is the host's index among all `hosts`.
     pub(super) fn restarts(&self, place: usize, hosts: usize) -> Vec<Range<Duration>> {
         let (start, middle, kept) = (self.time.start, self.middle(), Self::kept_hosts(hosts));
+        // This host is among those that the resize removes. It stays off until the cluster grows
+        // again.
         let Some(turn) = kept.checked_sub(place).filter(|turn| *turn > 0) else {
             return std::iter::once(start..middle).collect();
         };
         let [turn, turns] = [turn, kept + 1].map(|count| u32::try_from(count).expect("few hosts"));
         let step = middle.saturating_sub(start) / turns;
+        // A host that stays restarts once for each change of the list, and the hosts take turns.
         let restart = |at: Duration| at + step * turn..at + step * turn + step / 20;
         vec![restart(start), restart(middle)]
     }

@@ -60,6 +60,8 @@ pub(super) fn film(run: &Run) -> Film {
                     (None, _) => {}
                 },
                 Event::ProcessEnded | Event::Power(false) => {
+                    // A process also ends when the power fails, and the picture should go on
+                    // showing the lack of power.
                     let is_off = machine.state == "no power" || *event == Event::Power(false);
                     machine.state = if is_off { "no power" } else { "no process" };
                     machine.view = None;

@@ -42,7 +42,6 @@ impl Roster {
 /// The machines that a test has added.
 #[derive(Clone, Debug)]
 pub(super) struct Inventory {
-    /// The simulated machines.
     pub(super) hosts: SimHosts,
     /// The hosts that the operator currently lists as members.
     pub(super) roster: Roster,
@@ -70,13 +69,10 @@ enum Power {
 
 /// The machines and the faults that have begun.
 pub(super) struct Machines<'a> {
-    /// The machines.
     inventory: &'a Inventory,
-    /// The names of all hosts.
     list: &'a HostList,
     /// The links between all hosts.
     pub(super) network: Network,
-    /// The faults that have begun.
     faults: Vec<Fault>,
     /// The times at which these faults still change something.
     changes: BTreeSet<Duration>,
@@ -275,6 +271,7 @@ impl<'a> Machines<'a> {
                 conditions.send_modify(|conditions| conditions.process.has_signal = true);
                 self.power[place] = stopping;
             }
+            // A program that hasn't asked for the signal dies of it at once, as with SIGTERM.
             (_, Power::Stopping(_)) => self.switch(sim, place, Power::Idle),
             (_, wanted) => self.switch(sim, place, wanted),
         }
@@ -309,6 +306,8 @@ impl<'a> Machines<'a> {
                 (to == Power::Idle, upgrade == Some(true));
         });
         match (from, to) {
+            // Only a machine that keeps its power has a kernel that closes the connections of its
+            // process.
             (Power::Off, _) => sim.bounce(name),
             (_, Power::Off) => self
                 .network
@@ -438,6 +437,8 @@ impl<'a> Machines<'a> {
                     K::FlippedBit => disk.flip_bit(fault.drawn.seed),
                     K::Wiped => disk.restore(Files::default()),
                     K::LostEnd => disk.lose_end(fault.drawn.seed),
+                    // A restore either writes over the old files or makes new files, and a replica
+                    // has to detect the copy in a different way for each.
                     K::OldBackup if fault.drawn.seed % 2 == 0 => {
                         disk.overwrite(self.backups[name].clone());
                     }

@@ -75,7 +75,6 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct Search {
-    /// The seeds to try.
     seeds: Range<u64>,
     /// The kinds of fault to draw from.
     kinds: Vec<FaultKind>,
@@ -212,6 +211,8 @@ impl Search {
         if let Some(run) = failed {
             return Err(explain(&runner, run));
         }
+        // A single seed may never serve because of its faults. If no seed does, the test passes
+        // without having tested anything.
         if let Some(mut run) = idle.filter(|_| summary.served == 0) {
             run.error = run
                 .work
@@ -277,6 +278,7 @@ fn run_seeds(
     let shared = Mutex::new((Results::default(), start));
     let take_index = || {
         let is_late = budget.is_some_and(|budget| start.elapsed() >= budget);
+        // The first seed runs even if the budget is already spent.
         (!is_late || next.load(Ordering::Relaxed) == 0)
             .then(|| next.fetch_add(1, Ordering::Relaxed))
     };
@@ -284,6 +286,8 @@ fn run_seeds(
         let indices = std::iter::from_fn(take_index);
         for index in indices.take_while(|index| *index < end.load(Ordering::Relaxed)) {
             let run = runner.run(first + index, variant, true);
+            // Repeating a sample of the seeds shows a test that isn't deterministic, before a
+            // failure needs a replay.
             let is_sampled = index < REPEATED_FIRST || index.is_multiple_of(REPEATED_INTERVAL);
             let again =
                 (is_sampled && run.error.is_none()).then(|| runner.run(run.seed, variant, false));
@@ -300,6 +304,7 @@ fn run_seeds(
                 summary.repeated += 1;
                 summary.difference = summary.difference.take().or_else(|| run.difference(again));
             }
+            // A seed that only fails in its second run has still found a bug.
             let run = again
                 .filter(|repeated| repeated.error.is_some())
                 .unwrap_or(run);
@@ -319,6 +324,8 @@ fn run_seeds(
             }
             let lowest = match (&run.error, run.work.lack()) {
                 (Some(_), _) => {
+                    // Lower seeds that are still running go on, since one of them may fail too.
+                    // Only higher seeds are left out.
                     end.fetch_min(index, Ordering::Relaxed);
                     failed
                 }

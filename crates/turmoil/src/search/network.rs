@@ -55,9 +55,7 @@ enum Progress {
 /// A packet that turmoil holds.
 #[derive(Debug)]
 struct Held {
-    /// The packet.
     packet: Packet,
-    /// Where it is.
     progress: Progress,
     /// The time until the next retransmission, if this transmission is lost.
     timeout: Duration,
@@ -177,6 +175,9 @@ impl Link {
         let mut delayed_senders = BTreeSet::new();
         self.held.retain_mut(|held| {
             let (sent, packet) = (packets.next().expect("the lists are in line"), held.packet);
+            // By default, data from one host to another keep their order even across connections.
+            // Otherwise a retry could overtake the request that has timed out; see
+            // `Trial::reorder_connections`.
             if packet.kind == PacketKind::Data
                 && held.progress != Progress::Lost
                 && !reorders_connections
@@ -189,6 +190,8 @@ impl Link {
                 return true;
             }
             let connection = ordered(packet.from, packet.to);
+            // A firewall that has forgotten its connections only lets through those whose SYN it
+            // has seen since.
             match (&mut self.known_connections, packet.kind) {
                 (Some(known), PacketKind::Syn) => _ = known.insert(connection),
                 (Some(known), kind)
@@ -255,6 +258,8 @@ impl Network {
             for fault in active {
                 let drawn = &fault.drawn;
                 match fault.kind {
+                    // A stall holds back all of the host's packets, whichever second host the fault
+                    // has drawn.
                     K::Stall => path.is_stalled |= [from, to].contains(&drawn.host),
                     _ if !fault.hits(hosts, from, to) => {}
                     K::Loss => path.loss = path.loss.max(drawn.permille),
@@ -265,6 +270,8 @@ impl Network {
                 }
             }
             let pair = ordered(sender, receiver);
+            // A link that is held already has to be updated even if its path is healthy now, or it
+            // would keep an earlier fault.
             if from != to && (forgets || path != Path::default() || self.links.contains_key(&pair))
             {
                 let link = self.links.entry(pair).or_default();
@@ -307,6 +314,8 @@ impl Network {
         end: impl FnOnce(&mut Sim<'a>),
     ) {
         let (own, now, latency) = (sim.lookup(host), sim.elapsed(), self.latency);
+        // The links are held first, so that the packets which `end` causes can be told from the
+        // earlier packets, and dropped.
         for &other in self.addresses.iter().filter(|address| **address != own) {
             self.links.entry(ordered(own, other)).or_default();
             sim.hold(own, other);

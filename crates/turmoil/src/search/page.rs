@@ -27,9 +27,7 @@ const OWNER_LANES_MAX: usize = 80;
 struct Bar {
     /// Its time. The end is [`Duration::MAX`] while it lasts. A mark has an empty time.
     time: Range<Duration>,
-    /// Its CSS class.
     class: &'static str,
-    /// Its label.
     text: String,
 }
 

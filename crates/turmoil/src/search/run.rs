@@ -37,7 +37,6 @@ pub(super) fn announce(text: &str) {
 /// A run that has ended.
 #[derive(Debug)]
 pub(super) struct Run {
-    /// The seed.
     pub(super) seed: u64,
     /// What shrinking had changed.
     pub(super) variant: Variant,
@@ -53,7 +52,6 @@ pub(super) struct Run {
     pub(super) timeline: Vec<Entry>,
     /// The names of all hosts and clients.
     pub(super) hosts: Vec<String>,
-    /// What the cluster has done.
     pub(super) work: Work,
     /// See [`Trial::lacks_foreign_disk`].
     lacks_foreign_disk: bool,
@@ -92,6 +90,8 @@ impl Run {
             Some(pair.map(|entry| entry.map_or("nothing more".into(), Entry::to_string)))
         };
         let results = [self, again].map(|run| run.error.clone().unwrap_or_else(|| "passes".into()));
+        // A digest of datagrams usually differs first, but tells the reader nothing. So the first
+        // difference in other events is shown too.
         let (any, readable) = (
             first(|_| true),
             first(|entry| !matches!(entry.event, Event::Datagrams(_))),
@@ -151,13 +151,11 @@ fn likely_causes() -> impl Iterator<Item = &'static str> {
 
 /// Runs one test with any seed.
 pub(super) struct Runner<'a> {
-    /// The test.
     test: Test<'a>,
     /// The kinds of fault to draw from.
     kinds: &'a [FaultKind],
     /// The real time for which the simulated time may stand still.
     time_limit: Duration,
-    /// The name of the test.
     pub(super) name: String,
     /// The command that runs the test.
     command: String,
@@ -314,6 +312,8 @@ impl<'a> Runner<'a> {
         };
         // The test may have stepped the simulation itself.
         recorder.check_resources();
+        // A recorded failure, such as a task's panic, wins over the test's own error, which may
+        // only be its consequence.
         let (time, error) = recorder
             .failure
             .take()

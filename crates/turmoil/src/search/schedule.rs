@@ -99,7 +99,6 @@ enum Stage {
 struct Pending {
     /// The fault, with the earliest time of its beginning.
     fault: Fault,
-    /// What it waits for.
     stage: Stage,
     /// True if it begins before it is due when a rare trigger occurs.
     is_eager: bool,
@@ -110,7 +109,6 @@ struct Pending {
 /// The faults of a run that haven't begun.
 #[derive(Debug, Default)]
 pub(super) struct Schedule {
-    /// The hosts.
     hosts: HostList,
     /// The faults, in the order of their numbers.
     pending: Vec<Pending>,
@@ -178,6 +176,8 @@ impl Schedule {
             delay_max: DELAY_MAX,
             ..FaultGenerator::new(nodes, kinds, start..start + period, &lengths)
         };
+        // A majority can only be spared if it exists before the faults begin, if there is a
+        // minority left to hit, and if no fault reaches further than its own host.
         if rng.chance(SPARING_PERMILLE)
             && is_founded
             && nodes > 2
@@ -224,6 +224,8 @@ impl Schedule {
         let (hosts, kind, mut rng) = (
             &self.hosts,
             drawn.kind,
+            // The choices about a fault come from its own seed, so that they stay the same when
+            // shrinking removes other faults.
             Rng::new(drawn.seed.rotate_left(32)),
         );
         let changes_peers = K::PEER_CHANGES.contains(&kind);
@@ -262,6 +264,8 @@ impl Schedule {
             drawn.time.end = drawn.time.end.max(drawn.time.start + length);
         }
         let mut end_after_failover = None;
+        // Only a fault that takes an owner away from its cluster causes a failover. Ending it just
+        // afterwards lets the old owner meet its successor.
         if let Some(time) = self.failover_time
             && stage == Stage::Unaimed
             && (kind.cuts() && kind != K::CutFromOutside
@@ -347,6 +351,7 @@ impl Schedule {
                 self.on_trigger(now, &trigger, victim, is_rare && !is_first);
             }
         }
+        // Most steps have no trigger and no due fault, and skip the work below.
         if !is_first && !has_triggers && self.pending().all(|fault| now < fault.time.start) {
             return Vec::new();
         }
@@ -391,6 +396,7 @@ impl Schedule {
                         .aim
                         .map_or(until.clone(), |aim| format!("{aim}, {until}")),
                 );
+                // A failover may only shorten a fault, never prolong it.
                 (end < std::mem::replace(&mut fault.time.end, end)).then_some(fault)
             })
             .collect()
@@ -431,6 +437,8 @@ impl Schedule {
         let is_outside = self.hosts.is_outside(victim);
         for pending in &mut self.pending {
             let kind = pending.fault.kind;
+            // A host outside the cluster only suffers the kinds that don't concern a node or its
+            // disk.
             if is_outside
                 && !(kind == K::Cut || OF_NETWORK.contains(&kind) || OF_PROCESS.contains(&kind))
             {
@@ -459,6 +467,7 @@ impl Schedule {
                 Trigger::Call(what, place) => (Duration::ZERO, format!("{what} {place}")),
             };
             let at = now + pending.rng.duration(delay_max);
+            // A trigger starts at most one fault.
             return pending.fix(&self.hosts, victim, at, aim);
         }
     }
@@ -491,6 +500,7 @@ impl Schedule {
             .filter_map(|(item, host)| Some((item, self.victim(host)?)))
             .collect();
         let pending = &mut self.pending[index];
+        // Without an owner to aim at, the fault simply begins on its drawn host.
         pending.stage = Stage::Fixed;
         if !owners.is_empty() {
             let (item, victim) = *pending.rng.pick(&owners);
@@ -535,6 +545,7 @@ impl Pending {
     /// Decides the fault's host and its beginning.
     fn fix(&mut self, hosts: &HostList, victim: u32, at: Duration, aim: String) {
         let fault = &mut self.fault;
+        // The fault's two hosts must differ, so they swap places.
         if fault.drawn.other == victim {
             fault.drawn.other = fault.drawn.host;
         }

@@ -13,7 +13,6 @@ const SHORT: Duration = Duration::from_millis(20);
 
 /// The state of the reduction.
 struct Shrinker<'a> {
-    /// Runs the test.
     runner: &'a Runner<'a>,
     /// The simplest run that has the failure.
     best: Run,
@@ -28,6 +27,7 @@ pub(super) fn shrink(runner: &Runner<'_>, run: Run) -> Run {
         best: run,
         spent: Duration::ZERO,
     };
+    // Removing one fault may make another unnecessary that an earlier attempt still needed.
     while shrinker.remove_faults() {}
     for name in SIMPLIFICATIONS {
         let (mut variant, environment) = (shrinker.variant(), shrinker.best.environment);
@@ -36,6 +36,7 @@ pub(super) fn shrink(runner: &Runner<'_>, run: Run) -> Run {
             shrinker.attempt(&variant);
         }
     }
+    // A fault that was needed in the original environment may be unnecessary in the simpler one.
     if !shrinker.best.variant.simplifications.is_empty() {
         shrinker.remove_faults();
     }
@@ -88,6 +89,7 @@ impl Shrinker<'_> {
         let before = self.best.faults.clone();
         for fault in before.iter().rev() {
             let mut variant = self.variant();
+            // An earlier removal may have kept this fault from beginning at all.
             if variant
                 .faults
                 .get_or_insert_default()
@@ -105,6 +107,7 @@ impl Shrinker<'_> {
         let (mut next, mut too_short) = (SHORT, SHORT / 2);
         while enough > too_short * 2 {
             let mut variant = self.variant();
+            // The fault no longer begins in the best run.
             let Some(length) = variant.faults.get_or_insert_default().get_mut(&number) else {
                 return;
             };

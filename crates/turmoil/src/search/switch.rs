@@ -35,14 +35,12 @@ pub(super) struct Order {
     pub(super) off_time: Option<Duration>,
     /// True if the caller gets an error.
     fails: bool,
-    /// The caller.
     request: PowerRequest,
 }
 
 /// The switch, with an outlet for each host of [`Trial::host`](super::Trial::host).
 #[derive(Debug)]
 pub(super) struct Switch {
-    /// The machines.
     systems: Vec<System>,
     /// The requests that are under way.
     orders: Vec<Order>,
@@ -107,6 +105,7 @@ impl Order {
             (Some(_), false) => "FENCED by the power switch",
         };
         note(host, Event::Fencing(text.into()));
+        // Dropping the request unconfirmed fails the call.
         if !self.fails {
             self.request.confirm();
         }

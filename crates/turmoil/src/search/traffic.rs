@@ -58,6 +58,7 @@ impl Traffic {
         sim.links(|links| {
             for packet in links.flatten().map(|sent| identify(&sent)) {
                 if packet.kind == PacketKind::Datagram {
+                    // A sum doesn't depend on the order in which turmoil lists the datagrams.
                     now.datagrams = now.datagrams.wrapping_add(digest(&packet));
                 } else {
                     now.segments.push(packet);

@@ -54,7 +54,6 @@ const KINDS_MAX: u64 = 5;
 /// One run of a test in a [`Search`](crate::Search), with the hosts and faults of one seed.
 #[derive(Debug)]
 pub struct Trial {
-    /// The seed.
     pub(super) seed: u64,
     /// The latency, the disks' speed and the clocks' errors.
     pub(super) environment: Environment,
@@ -65,7 +64,6 @@ pub struct Trial {
     allowed_kinds: Vec<FaultKind>,
     /// What shrinking has changed.
     variant: Variant,
-    /// The machines.
     inventory: Inventory,
     /// The faults that have begun.
     pub(super) faults: Vec<Fault>,
@@ -124,6 +122,7 @@ fn has_recovered(
         let resources = &recorder.work.resources;
         let misplaced = resources.misplaced(now);
         let (since, awaited) = awaited.get_or_insert_with(|| (now, misplaced.clone()));
+        // Fencing moves resources, so earlier sightings don't count until it has ended.
         if is_fencing {
             awaited.clone_from(&misplaced);
         }
@@ -380,6 +379,7 @@ impl Trial {
         with_recorder(|recorder| {
             recorder.is_between_steps = true;
             recorder.check_resources();
+            // A recorded failure wins over turmoil's error, which may only be its consequence.
             if let Some((_, text)) = &recorder.failure {
                 return Err(text.clone().into());
             }
@@ -407,6 +407,8 @@ impl Trial {
                 (work.nodes.len(), work.lack().is_none() && have_started)
             });
             let now = sim.elapsed();
+            // The faults are drawn for the hosts that run nodes, so even an early seed waits until
+            // those hosts are known.
             let knows_nodes = nodes >= self.names.len() || now >= start + START_PERIOD;
             if !serves {
                 serves_since = now;
@@ -457,12 +459,14 @@ impl Trial {
         loop {
             let (now, tick) = (sim.elapsed(), self.tick);
             self.pass_faults(now, &mut schedule, &mut machines);
+            // After the last fault the switch is reliable, so that the cluster can recover.
             for order in switch.take_due(now, has_good_switch || schedule.end <= now) {
                 machines.fence(sim, order);
             }
             self.environment.has_bad_switch = switch.has_misbehaved;
             machines.before_step(sim, &schedule, tick);
             machines.network.before_step(sim, tick, self.rng.bits());
+            // The time for recovery only begins once the last process has stopped.
             if machines.is_stopping() {
                 schedule.end = schedule.end.max(now);
             }
