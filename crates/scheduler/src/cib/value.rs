@@ -141,6 +141,7 @@ pub fn parse_ms(s: &str) -> Option<i64> {
         let head = unit.get(..name.len());
         head.is_some_and(|u| u.eq_ignore_ascii_case(name))
     };
+    // A unit is recognised by its beginning, so `ms` has to be tested before `m`.
     let (times, by) = if is("ms") {
         (1, 1)
     } else if is("us") {

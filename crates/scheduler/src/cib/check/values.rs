@@ -16,9 +16,7 @@ use crate::cib::{Cib, NvSet, Resource};
 pub(super) struct Pair<'a> {
     /// The id of the resource or node that has this pair, or a label such as "resource defaults".
     pub(super) of: &'a str,
-    /// The name of the option or attribute.
     pub(super) name: &'a str,
-    /// The configured value.
     pub(super) value: &'a str,
 }
 

@@ -63,8 +63,7 @@ pub(super) fn change(cib: &mut Cib, command: &str, words: &mut Words) -> Result<
     }
 }
 
-/// Deletes a constraint, tag or resource. Unlike in pcs, deleting a group or clone keeps its
-/// members.
+/// Deletes a constraint, tag or resource.
 fn delete(cib: &mut Cib, id: &str) -> Result<(), EditError> {
     let ids = [id.to_owned()];
     if cib
@@ -82,6 +81,7 @@ fn delete(cib: &mut Cib, id: &str) -> Result<(), EditError> {
         .iter()
         .find(|resource| resource.attrs().id() == id)
     {
+        // Unlike in pcs, deleting a group or clone keeps its members.
         Some(Resource::Group(_)) => group::remove(cib, id, &[]),
         Some(Resource::Clone(_)) => group::unclone(cib, id),
         _ => resource::delete(cib, id).map(drop),

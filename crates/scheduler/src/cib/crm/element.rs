@@ -47,6 +47,8 @@ pub(super) fn set(
         set.rule = Some(rule::read(words, names, &id)?);
     }
     while let Some((name, value)) = words.take_pair(|name| !name.starts_with('$')) {
+        // The text comes from `crm configure show`. Loading it would replace the real password by
+        // the placeholder.
         if value == HIDDEN_PASSWORD {
             return Err(EditError::new(format!(
                 "`{name}` is hidden by crmsh: replace {HIDDEN_PASSWORD} with the actual value"

@@ -24,6 +24,7 @@ impl UsedIds {
 
     /// Gives an element without an id the first free id among `{of}-0`, `{of}-1` and so on.
     pub(super) fn assign_numbered_id(&mut self, attrs: &mut Attrs, of: &str) {
+        // Marking `of` as taken makes `name` skip the form without a number.
         self.0.insert(of.to_owned());
         self.name(attrs, of);
     }

@@ -84,7 +84,6 @@ pub fn load(text: &str, cib: &mut Cib) -> Result<(), EditError> {
 
 /// The state of reading one text.
 struct Reader<'a> {
-    /// The configuration that is being changed.
     cib: &'a mut Cib,
     /// Generates the missing ids.
     names: UsedIds,
@@ -107,6 +106,7 @@ impl Reader<'_> {
             "bundle" => self.bundle(words)?,
             command if COMMANDS.contains(&command) => change(self.cib, command, words)?,
             "location" | "colocation" | "collocation" | "order" | "rsc_ticket" => {
+                // crmsh also accepts the spelling `collocation`.
                 let made = relation::read(&kind.replace("coll", "col"), words, &mut self.names)?;
                 self.constraint(made);
             }
@@ -192,6 +192,7 @@ impl Reader<'_> {
             if let Some((_, text)) = words.take_pair(|name| name == "description") {
                 made.attrs.set("description", &text);
             } else if word.contains('=') {
+                // The keyword `params` may be left out.
                 made.params
                     .push(element::set(words, names, &of("instance_attributes"))?);
             } else {
@@ -286,6 +287,8 @@ impl Reader<'_> {
 
     fn clone(&mut self, words: &mut Words, master: bool) -> Result<(), EditError> {
         let id = words.expect_word("an id")?;
+        // If the clone exists already, its child has to become a top-level resource again, so that
+        // it can be detached below. The new clone takes the old clone's position.
         let place = dissolve(self.cib, &id);
         let mut made = Clone::new(&id, detach(self.cib, &words.expect_word("a resource")?)?);
         made.master = master;
@@ -451,7 +454,7 @@ impl Reader<'_> {
             "meta_attributes" => "rsc_defaults",
             "tag" => "tags",
             "alert" => "alerts",
-            it if it.starts_with("rsc_") && it != "rsc_defaults" => "constraints",
+            name if name.starts_with("rsc_") && name != "rsc_defaults" => "constraints",
             _ => "",
         };
         let inner = match section {
@@ -461,6 +464,8 @@ impl Reader<'_> {
         let whole = format!(
             "<cib><configuration><crm_config/><nodes/><resources/><constraints/>{inner}</configuration></cib>"
         );
+        // The skeleton has the required sections as empty elements. The element's own section must
+        // not appear twice.
         let whole = whole.replacen(&format!("<{section}/>"), "", 1);
         let new = Cib::parse("xml", &whole).map_err(EditError::new)?.cib;
         let cib = &mut *self.cib;
@@ -472,7 +477,7 @@ impl Reader<'_> {
                     let inside: Vec<String> =
                         resource.ids().into_iter().map(str::to_owned).collect();
                     cib.resources
-                        .retain(|resource| !inside.iter().any(|id| id == resource.attrs().id()));
+                        .retain(|known| !inside.iter().any(|id| id == known.attrs().id()));
                     cib.resources.push(resource);
                 }
             }
@@ -526,7 +531,7 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
     fn find<'a>(resource: &'a mut Resource, id: &str) -> Option<&'a mut Primitive> {
         let named = |primitive: &&mut Primitive| primitive.attrs.id() == id;
         match resource {
-            Resource::Primitive(it) => Some(it).filter(named),
+            Resource::Primitive(primitive) => Some(primitive).filter(named),
             Resource::Group(group) => group.members.iter_mut().find(named),
             Resource::Clone(clone) => find(&mut clone.child, id),
             Resource::Bundle(bundle) => bundle.primitive.as_mut().filter(named),
@@ -538,7 +543,7 @@ fn put_primitive(cib: &mut Cib, made: Primitive) {
         // operations don't change.
         Some(known)
             if is_same(known, &made, |cib, primitive| {
-                cib.resources.push(primitive.into())
+                cib.resources.push(primitive.into());
             }) => {}
         Some(known) => *known = made,
         None => cib.resources.push(Resource::Primitive(made)),

@@ -150,6 +150,8 @@ fn parse_sets(
                     Some((id, how)) => (id, Some(how.to_owned())),
                     None => (word, None),
                 };
+                // A set has one role or action for all its members, so a member with another one
+                // begins a new set.
                 let is_alike =
                     |(set, last): &(ResourceSet, _)| *last == how || set.members.is_empty();
                 if !is_open || !sets.last().is_some_and(is_alike) {

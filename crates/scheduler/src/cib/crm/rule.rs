@@ -40,6 +40,7 @@ pub(super) fn read(words: &mut Words, names: &mut UsedIds, of: &str) -> Result<R
         },
     }
     rule.expressions.push(parse_term(words)?);
+    // A rule in XML has one operator for all its expressions, so the first operator decides.
     let join = ["or", "and"]
         .into_iter()
         .find(|word| words.peek() == Some(word));
@@ -143,7 +144,7 @@ pub(super) fn score_to_xml(word: &str) -> Option<String> {
     };
     if ["inf", "infinity"]
         .iter()
-        .any(|word| number.eq_ignore_ascii_case(word))
+        .any(|name| number.eq_ignore_ascii_case(name))
     {
         return Some(format!("{sign}INFINITY"));
     }
@@ -164,6 +165,7 @@ pub(super) fn write(rule: &Rule) -> Option<String> {
     }
     let by_role = get("role").map(|role| format!(" $role={}", quoted(role)));
     let score = match get("score").or(get("score-attribute")) {
+        // This is the score that a rule without one gets when it is read.
         Some("INFINITY") => String::new(),
         Some(score) => format!(" {}:", score_to_crmsh(score)),
         None => return None,

@@ -45,7 +45,6 @@ pub fn statements(text: &str) -> Vec<Statement> {
 pub struct Words {
     /// The words, without their quotation marks.
     words: Vec<String>,
-    /// The index of the next word.
     at: usize,
 }
 
@@ -63,6 +62,7 @@ impl Words {
                 }
                 None if letter == '"' || letter == '\'' => {
                     quote = Some(letter);
+                    // An empty pair of quotation marks is a word too.
                     word.get_or_insert_default();
                 }
                 None if letter.is_whitespace() => words.extend(word.take()),

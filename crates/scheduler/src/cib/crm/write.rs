@@ -96,6 +96,8 @@ impl Fragment {
     fn round_trips(&self, text: &str) -> bool {
         let mut expected = self.alone.clone();
         let mut read = Cib::default();
+        // The statement of a container only names its members. So both sides get stubs for them,
+        // and only the container itself is compared.
         for resource in &mut expected.resources {
             read.resources.extend(members(resource));
         }

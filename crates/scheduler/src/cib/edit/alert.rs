@@ -133,7 +133,6 @@ fn new(name: &str, id: &str) -> Element {
     }
 }
 
-/// Returns the alerts.
 fn alerts(cib: &mut Cib) -> &mut Vec<Element> {
     let alerts = cib.alerts.get_or_insert_with(|| Element {
         name: Text::from("alerts"),

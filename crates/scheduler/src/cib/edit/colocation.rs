@@ -100,6 +100,7 @@ fn delete(cib: &mut Cib, one: &str, other: &str) -> EditResult {
             constraint.attrs().get("rsc"),
             constraint.attrs().get("with-rsc"),
         ];
+        // As in pcs, the constraint is found whichever resource is named first.
         ends != [Some(one), Some(other)] && ends != [Some(other), Some(one)]
     });
     if cib.constraints.len() == count {

@@ -162,6 +162,8 @@ pub(super) fn remove_references(
         }
         sets.retain(|set| !set.members.is_empty());
         let is_named = RESOURCES.iter().any(|name| attrs.get(name) == Some(id));
+        // A constraint without sets has an empty list too, and must not be taken for an emptied
+        // one.
         let is_gone = is_named || had_sets && sets.is_empty();
         if is_gone {
             gone.push(attrs.id().to_owned());

@@ -187,6 +187,7 @@ impl Create {
 
     /// Parses `NAME NAME=VALUE…` of operations.
     pub fn operations(words: &[String]) -> EditResult<Vec<(String, Vec<Pair>)>> {
+        // The words are parsed as those of a made-up resource, so that the same checks apply.
         let words = [&["op".to_owned()], words].concat();
         Ok(Self::read("op", "ocf:pacemaker:Dummy", &words)?.operations)
     }
@@ -298,6 +299,7 @@ pub fn create(cib: &mut Cib, wanted: &Create, described: Option<&MetaData>) -> E
         None => Resource::Primitive(primitive),
         Some(clone) => {
             let mut made = wrap_in_clone(&wanted.id, clone, primitive, &mut ids)?;
+            // A cloned resource is disabled at its clone, and not at the primitive.
             if wanted.disabled {
                 let id = made.attrs.id().to_owned();
                 put_meta(&mut made.meta, &mut ids, &id, &stopped());
@@ -372,6 +374,7 @@ pub fn check_parameters(
     params.retain(|_, value| all || !value.is_empty());
     let mut lines = Vec::new();
     if name.is_device() {
+        // The fencer reads these parameters itself, so the agent's description doesn't list them.
         let own = params.extract_if(.., |name, _| name.starts_with("pcmk_"));
         lines.extend(own.filter_map(|(name, value)| check_fencer_parameter(&name, &value)));
         if params.remove("action").is_some() {
@@ -387,6 +390,8 @@ pub fn check_parameters(
         .filter(|error| {
             let is_automatic =
                 name.is_device() && AUTOMATIC_PARAMETERS.contains(&error.parameter.as_str());
+            // An update needn't repeat the required parameters, and the fencer supplies some of
+            // them.
             error.reason != InvalidReason::Missing || all && !is_automatic
         });
     lines.extend(invalid.map(|error| format!("  {error}")));

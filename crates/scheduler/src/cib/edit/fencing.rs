@@ -158,6 +158,7 @@ pub(super) fn remove_references(cib: &mut Cib, device: &str) -> Vec<String> {
 pub fn remove_levels(cib: &mut Cib, meanings: &[Levels]) -> usize {
     let count = cib.fencing_topology.len();
     for levels in meanings {
+        // A later interpretation is only tried if no earlier one has matched a level.
         if cib.fencing_topology.len() == count {
             cib.fencing_topology.retain(|level| !levels.has(level));
         }

@@ -113,14 +113,14 @@ pub(super) fn node(cib: &Cib, name: &str) -> EditResult {
     refuse(format!("no node named `{name}`{near}"))
 }
 
-/// Checks that a constraint can name a resource. A member of a clone or bundle is refused:
-/// Pacemaker ignores it until it has run.
+/// Checks that a constraint can name a resource.
 pub(super) fn check_constraint_target(cib: &Cib, id: &str, force: bool) -> EditResult {
     check_exists(cib, id)?;
     let whole = constraint_target(cib, id);
     if whole == id || force {
         return Ok(());
     }
+    // Pacemaker ignores a constraint on a member of a clone or bundle until that member has run.
     refuse(format!(
         "`{id}` is inside `{whole}`: name `{whole}` instead, or use --force"
     ))

@@ -23,6 +23,7 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
             ));
         }
         let moves = place.before.is_some() || place.after.is_some();
+        // With `before` or `after`, naming a member reorders the group.
         if !moves && group_of(cib, id) == Some(name) {
             return refuse(format!("`{id}` is already in `{name}`"));
         }
@@ -38,6 +39,7 @@ pub fn add(cib: &mut Cib, members: &[String], place: &GroupPosition) -> EditResu
     for primitive in taken {
         let id = primitive.attrs.id().to_owned();
         join(cib, &mut Ids::new(cib), &place, primitive)?;
+        // The next member goes behind this member, or they would end up in reverse order.
         if place.after.is_some() {
             place.after = Some(id);
         }
@@ -100,6 +102,7 @@ pub fn remove(cib: &mut Cib, name: &str, members: &[String]) -> EditResult {
         return refuse(format!("`{id}` is not a member of `{name}`"));
     }
     let gone = if members.is_empty() { &all } else { members };
+    // A clone can't be empty, so its group can't simply lose all members.
     if gone.len() == all.len() && find::constraint_target(cib, name) != name {
         return dissolve(cib, name);
     }
@@ -203,6 +206,8 @@ fn detach(cib: &mut Cib, id: &str, kept_group: Option<&str>) -> EditResult<Primi
     cib.resources = all
         .filter_map(|resource| without(resource, id, &mut gone))
         .collect();
+    // The primitive only moves, and keeps its constraints. A group or clone that has gone with it
+    // loses them.
     for other in gone.iter().filter(|gone| *gone != id) {
         remove_references(cib, other, &mut Vec::new());
     }

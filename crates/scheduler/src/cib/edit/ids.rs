@@ -11,9 +11,9 @@ use crate::cib::{Cib, Status};
 pub(super) struct Ids(BTreeSet<String>);
 
 impl Ids {
-    /// Collects the ids of the configuration. The status is left out, because it may still name a
-    /// resource that was just deleted.
+    /// Collects the ids of the configuration.
     pub(super) fn new(cib: &Cib) -> Self {
+        // The status is left out, because it may still name a resource that was just deleted.
         let configuration = Cib {
             status: Status::default(),
             ..cib.clone()

@@ -36,6 +36,8 @@ pub fn location(cib: &mut Cib, words: &[&str], force: bool) -> EditResult {
             for word in nodes {
                 let (node, value) = word.split_once('=').unwrap_or((word, "INFINITY"));
                 let value = score(value)?;
+                // pcs turns `avoids NODE=+5` into the score `-+5`, which has no effect. Here it
+                // means -5.
                 let opposite = match value.strip_prefix('-') {
                     Some(positive) => positive.to_owned(),
                     None => format!("-{}", value.trim_start_matches('+')),

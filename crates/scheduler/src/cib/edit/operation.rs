@@ -137,6 +137,7 @@ pub(super) fn new(
     };
     let mut operation = Operation::new(name, &interval);
     for (key, value) in options.iter().filter(|(key, _)| key != "interval") {
+        // This option is a parameter for the agent, and no attribute of the operation.
         if key == "OCF_CHECK_LEVEL" {
             let set = format!("{id}-{name}-interval-{interval}-instance_attributes");
             put(&mut operation.params, ids, &set, key, Some(value));
@@ -237,9 +238,9 @@ pub fn add(cib: &mut Cib, id: &str, name: &str, options: &[Pair], force: bool) -
     Ok(())
 }
 
-/// Replaces the operation with this name and role, or adds one. As in pcs, nothing changes without
-/// options.
+/// Replaces the operation with this name and role, or adds one.
 pub fn update(cib: &mut Cib, id: &str, name: &str, options: &[Pair]) -> EditResult {
+    // As in pcs, nothing changes without options.
     if options.is_empty() {
         return Ok(());
     }

@@ -20,6 +20,7 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
         kept.extend(without(resource, id, &mut gone));
     }
     cib.resources = kept;
+    // As in pcs, a resource can't be deleted while it has a tag.
     if let Some((tag, member)) = tag::first_tag_containing(cib, &gone) {
         return refuse(format!(
             "`{member}` has the tag `{tag}`: run `ringwright tag update {tag} remove {member}` or `ringwright tag delete {tag}` first"
@@ -81,6 +82,7 @@ pub(super) fn without(
             gone.push(clone.attrs.id().to_owned());
             None
         }
+        // Unlike a group or a clone, a bundle is valid without a primitive, so it stays.
         Resource::Bundle(bundle) if bundle.attrs.id() != id => {
             bundle.primitive = None;
             gone.push(id.to_owned());
@@ -263,6 +265,7 @@ impl<'a> Relocation<'a> {
         let mut location = Location::new(rsc, node, score)
             .set("id", id)
             .set("role", self.role());
+        // Only a rule can depend on the date, so the node and the score move into a rule.
         if let Some(until) = self.until {
             location.attrs.remove("node");
             location.attrs.remove("score");
@@ -367,6 +370,7 @@ pub fn ban(cib: &mut Cib, relocation: &Relocation<'_>) -> EditResult<String> {
     };
     find::node(cib, node)?;
     let rsc = find::constraint_target(cib, relocation.resource);
+    // An earlier move to this node would contradict the ban.
     cib.constraints.retain(|c| {
         !(c.attrs().id() == format!("cli-prefer-{rsc}") && c.attrs().get("node") == Some(node))
     });
@@ -385,7 +389,7 @@ fn names_node(constraint: &Constraint, node: &str) -> bool {
     };
     let mut rules = location.rules.iter().flat_map(|rule| &rule.expressions);
     location.attrs.get("node") == Some(node)
-        || rules.any(|expression| matches!(expression, Expression::Attribute(expression) if expression.get("value") == Some(node)))
+        || rules.any(|expression| matches!(expression, Expression::Attribute(attrs) if attrs.get("value") == Some(node)))
 }
 
 /// Returns true if a constraint was limited by [`rule_until`] to a time before `now`.

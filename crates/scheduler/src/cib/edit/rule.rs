@@ -130,14 +130,14 @@ fn read(words: &[&str], of: RuleTarget) -> EditResult<ParsedExpression> {
 }
 
 /// Splits the arguments of an expression into tokens: words and parentheses.
-///
-/// pcs 0.12 takes the whole expression as one argument, with quotes around values that contain
-/// spaces. pcs 0.11 takes a location rule as several arguments, each of which is one word even if
-/// it contains spaces. Both forms are accepted.
 fn tokenize<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
+    // pcs 0.11 takes a location rule as several arguments, each of which is one word even if it
+    // contains spaces.
     if of == RuleTarget::Location && words.len() > 1 {
         return words.iter().copied().flat_map(at_parentheses).collect();
     }
+    // pcs 0.12 takes the whole expression as one argument, with quotes around values that contain
+    // spaces.
     let mut all = Vec::new();
     for mut rest in words.iter().copied() {
         while let Some((before, quote)) = rest.find(['"', '\'']).map(|at| rest.split_at(at))
@@ -157,6 +157,7 @@ fn tokenize<'a>(words: &[&'a str], of: RuleTarget) -> Vec<&'a str> {
 }
 
 fn at_parentheses(word: &str) -> Vec<&str> {
+    // An empty argument is an empty value, which the filter below would drop.
     if word.is_empty() {
         return vec![word];
     }
@@ -287,9 +288,7 @@ fn with_ids(mut term: Expression, rule: &str, ids: &mut Ids) -> Expression {
 
 /// The parser's cursor over the tokens of an expression.
 struct Words<'a> {
-    /// All tokens.
     all: Vec<&'a str>,
-    /// The index of the next token.
     at: usize,
     /// What the rule is for, which determines the tests that are allowed.
     of: RuleTarget,

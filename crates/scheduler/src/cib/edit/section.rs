@@ -55,6 +55,7 @@ pub fn merge(before: &Cib, after: &Cib, cib: &mut Cib) -> EditResult {
         copied == *other
     };
     for section in SECTIONS {
+        // Either the caller hasn't changed this section, or `cib` has the same change already.
         if is_same(section, before, after) || is_same(section, after, cib) {
             continue;
         }

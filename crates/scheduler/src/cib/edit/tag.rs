@@ -63,6 +63,7 @@ pub fn update(cib: &mut Cib, id: &str, change: &Change) -> EditResult {
     if let Some(id) = beside.iter().find(|id| change.add.contains(id)) {
         return refuse(format!("`{id}` can't be placed next to itself"));
     }
+    // With `before` or `after`, naming a member moves it.
     if beside.is_none()
         && let Some(id) = change.add.iter().find(|id| is_member(members, id))
     {

@@ -69,6 +69,8 @@ impl ValueLocation<'_> {
     /// Sets the value; an empty one removes it. Options that the cluster knows are checked.
     pub fn put(&self, cib: &mut Cib, value: &str) -> EditResult {
         if matches!(self.owner, Owner::Cluster) && !value.is_empty() {
+            // Agents store their own values among the cluster options, so unknown names are
+            // accepted.
             property::check(self.name, value, true)?;
         }
         let mut ids = Ids::new(cib);
@@ -78,6 +80,7 @@ impl ValueLocation<'_> {
             return Ok(());
         };
         let known = sets.iter().position(|set| set.attrs.id() == id);
+        // The named set is taken out, so that `put` can't choose another set.
         let mut own: Vec<_> = known.map(|at| sets.remove(at)).into_iter().collect();
         put(&mut own, &mut ids, id, self.name, Some(value));
         let at = known.unwrap_or(sets.len());
