@@ -427,6 +427,7 @@ impl Engine {
     fn settle(&mut self) {
         loop {
             let moved =
+                // `|` doesn't short-circuit, so each part gets its turn in every round.
                 self.take_ring_outputs() | self.take_quorum_outputs() | self.take_sync_actions();
             if !moved {
                 break;
@@ -488,6 +489,8 @@ impl Engine {
             // the first ring.
             self.queues.sync.clear();
         }
+        // A message that is half sent starts again. New members lack its beginning, and would drop
+        // it together with everything that is packed behind it.
         self.queues.normal.restart();
         self.transitional.clone_from(&configuration.members);
         self.event(Event::Transitional(configuration));
@@ -515,11 +518,14 @@ impl Engine {
             quorum.sync_init(self.now, members, *ring_id);
         }
         self.event(Event::Regular(configuration));
+        // The new ring may have members that haven't heard this node's detection mode.
         self.announced = None;
     }
 
     /// Reassembles a delivered packet, and handles each message that it completes.
     fn on_packet(&mut self, from: NodeId, packet: &Bytes) {
+        // A long message may be interrupted by a synchronisation, whose messages come from another
+        // queue. So each queue has its own reassembly.
         let reassembly = if self.queues.synchronising {
             &mut self.partial_sync
         } else {
@@ -627,8 +633,12 @@ impl Engine {
             Message::AdvertisedMode(advertised) => self
                 .ring
                 .note_advertisement(from, AdvertisedMode::decode(advertised)),
+            // Like unknown services, the `cfg` messages that re-enable a ring or shut a node down
+            // aren't supported.
             Message::Cfg(_) | Message::Unknown { .. } | Message::OtherGroups { .. } => {}
         }
+        // The message may have been the last barrier. Synchronisation has to end at this point of
+        // the total order, because that decides which reassembly the next packet goes to.
         self.take_sync_actions();
     }
 

@@ -40,6 +40,8 @@ impl Engine {
                     return false;
                 }
             }
+            // Another member has a service that this node lacks, or the service has no state to
+            // send. The barrier is due all the same.
             _ => {}
         }
         self.sync.processed();
@@ -76,6 +78,8 @@ impl Engine {
     pub(super) fn complete(&mut self) {
         self.queues.synchronising = false;
         let SendQueues { sync, normal, .. } = &mut self.queues;
+        // Nothing is sent from the synchronisation queue until the next ring, so its remaining
+        // messages move to the normal queue.
         sync.drain_into(normal);
         if !self.queues.normal.is_empty() {
             self.ring.wake(self.now, &mut self.queues);

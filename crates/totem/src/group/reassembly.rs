@@ -72,6 +72,8 @@ impl Reassembly {
         let partial = self.partial.entry(from).or_default();
         let ends = packet.fragmented == 0;
         let messages = partial.push(packet, &mut self.arena);
+        // Whatever became of this packet, the sender's next packet begins a new message, so an
+        // error or a lost beginning ends here.
         if ends {
             partial.end();
         }

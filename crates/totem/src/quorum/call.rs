@@ -69,6 +69,8 @@ impl Votequorum {
     /// quorate partition would lose quorum.
     pub fn set_expected(&mut self, votes: u32) -> Result<(), CallError> {
         let tally = self.tally();
+        // The check may lower the threshold, since that is the purpose of the call. The limits are
+        // corosync's.
         let quorum = self.threshold(&tally, true, votes);
         if votes < tally.votes || (self.quorate && quorum > tally.votes) {
             return Err(CallError::InvalidParam);
@@ -90,6 +92,9 @@ impl Votequorum {
     /// Returns [`CallError::NameNotFound`] for an unknown node, and [`CallError::InvalidParam`] if
     /// this partition would have no quorum afterwards.
     pub fn set_votes(&mut self, node: NodeId, votes: u32) -> Result<(), CallError> {
+        // The threshold is computed from the records, so the new votes are entered on trial. As in
+        // corosync, a change that leaves the partition without quorum is refused even if it has
+        // none now.
         let before =
             core::mem::replace(self.votes_mut(node).ok_or(CallError::NameNotFound)?, votes);
         let tally = self.tally();

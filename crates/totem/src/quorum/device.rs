@@ -175,6 +175,7 @@ impl Votequorum {
             // The server takes this poll as the return of its vote, even if the ring is outdated.
             self.device.vote = None;
         }
+        // The device has decided for another membership, so its vote says nothing about this ring.
         if ring != self.ring {
             return Err(CallError::MessageError);
         }
@@ -268,10 +269,12 @@ impl Votequorum {
 
     /// Handles a delivered registration of a device. `own` is true if this node has sent it.
     pub(super) fn on_device_registered(&mut self, own: bool, name: &DeviceName) {
+        // Each node registers its own device. Another node's registration only tells the name.
         if !own {
             self.adopt_device_name(name);
             return;
         }
+        // Every synchronisation repeats the registration, to tell new members the name.
         if self.own_record().has(flag::DEVICE_REGISTERED) {
             return;
         }

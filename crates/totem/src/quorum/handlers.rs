@@ -14,6 +14,7 @@ impl Votequorum {
     /// Handles a message delivered from member `from`, including our own.
     pub fn on_message(&mut self, from: NodeId, message: &Message) {
         match message {
+            // A device's votes are announced as node 0.
             Message::NodeInfo(info) if info.node == DEVICE => self.on_device_info(from, info.votes),
             Message::NodeInfo(info) if info.node == from => self.on_node_info(info),
             Message::NodeInfo(info) => {
@@ -47,6 +48,8 @@ impl Votequorum {
         // Only corosync with `allow_downscale` sends this flag, and every receiver lowers its
         // votes.
         let leaving = sends(flag::LEAVING);
+        // An embedded node ignores its peers' expected votes, since a peer may have an older
+        // nodelist.
         let is_credible = sends(flag::QUORATE) && !self.settings.counts_own_list;
         // An inquorate node adopts the expected votes of a quorate one.
         let believe = !self.quorate && is_credible;
@@ -67,6 +70,8 @@ impl Votequorum {
                 NodeState::Member
             },
             votes: info.votes,
+            // As in corosync, only a quorate node's expected votes are believed. For any other
+            // node, this node's own value is recorded, so that the node can't raise the threshold.
             expected: if is_credible {
                 info.expected
             } else {
@@ -79,6 +84,8 @@ impl Votequorum {
         if outdated != 0 {
             self.send_node_info();
         }
+        // `last_man_standing` sets the expected votes to the number of nodes, which is only right
+        // if each node has one vote.
         if self.settings.last_man_standing && info.votes > 1 {
             self.settings.last_man_standing = false;
             self.last_man_standing_at = None;
@@ -125,12 +132,16 @@ impl Votequorum {
             PARAM_EXPECTED_VOTES => {
                 if value != 0 {
                     self.set_members_expected(value);
+                    // This node is still reading its file for an earlier reload, and must not undo
+                    // the newer value when it is done.
                     if let Some(reload) = &mut self.reload {
                         reload.newer = Some(value);
                     }
                 }
                 self.output(Output::ExpectedVotes(value));
                 self.barrier = value;
+                // An operator's change may lower the threshold, which a change of the membership
+                // never does.
                 self.recalculate(true, false);
             }
             PARAM_VOTES => {

@@ -89,7 +89,6 @@ pub enum Output {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Votequorum {
-    /// This node's id.
     me: NodeId,
     /// The options that are in force.
     settings: Settings,
@@ -113,7 +112,6 @@ pub struct Votequorum {
     /// records stay, as in corosync.
     removed: BTreeSet<NodeId>,
     device: Device,
-    /// The current ring.
     ring: RingId,
     /// The members of the current ring, ascending.
     ring_members: Vec<NodeId>,
@@ -287,6 +285,8 @@ impl Votequorum {
     /// Handles expired timeouts. Early calls have no effect.
     pub fn on_timeout(&mut self, now: Instant) {
         let expired = |at: &mut Option<Instant>| at.take_if(|at| *at <= now).is_some();
+        // Only a quorate partition may lower its expected votes. Otherwise any minority would
+        // become quorate by waiting.
         if expired(&mut self.last_man_standing_at) && self.quorate {
             self.recalculate(true, true);
         }
@@ -330,7 +330,6 @@ impl Votequorum {
         self.barrier = us.expected;
     }
 
-    /// Returns this node's own record.
     fn own_record(&self) -> &Node {
         &self.nodes[&self.me]
     }

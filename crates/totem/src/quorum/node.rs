@@ -44,7 +44,6 @@ pub enum NodeState {
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Node {
     pub(super) state: NodeState,
-    /// The node's own votes.
     pub(super) votes: u32,
     /// The total number of votes that the node expects in the cluster.
     pub(super) expected: u32,

@@ -114,7 +114,6 @@ impl Nodelist {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct OwnVotes {
-    /// This node's votes.
     pub(super) votes: u32,
     /// This node's expected votes; `None` keeps the current value.
     pub(super) expected: Option<u32>,
@@ -150,6 +149,8 @@ impl Evaluation<'_> {
     /// Evaluates the options at runtime. Conflicts become notices and, from rule 2 on, disable the
     /// device. `None` leaves the votes unchanged.
     pub(super) fn at_runtime(mut self) -> Option<OwnVotes> {
+        // Rule 6 may have switched the tie breaker off for the previous nodelist, and has to be
+        // applied afresh.
         self.settings.tie_breaker = self.settings.tie_breaker_initial.clone();
         let mut contradictions = Vec::new();
         let own = self.read(&mut |refusal| contradictions.push(refusal));
@@ -180,6 +181,8 @@ impl Evaluation<'_> {
             self.device.can_operate = true;
             if self.settings.two_node != 0 {
                 refuse(Refusal::TwoNodeWithDevice); // 2
+                // This only happens on a reload. As in corosync, a device that is already at work
+                // wins over `two_node`.
                 if self.registered {
                     self.settings.two_node = 0;
                 }
@@ -194,6 +197,8 @@ impl Evaluation<'_> {
             self.notices.push(Notice::TwoNodeOverridden);
         }
         let sum = nodelist.as_ref().map_or(0, |list| list.sum);
+        // With an odd sum, "half" rounds down. The smaller side could then win the tie while the
+        // larger side has a majority.
         if self.settings.tie_breaker.is_on() && sum % 2 == 1 && self.settings.wait_for_all == 0 {
             if self.settings.last_man_standing {
                 refuse(Refusal::OddTieBreakerWithLastManStanding { sum }); // 6

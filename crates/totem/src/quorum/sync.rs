@@ -27,6 +27,7 @@ impl Votequorum {
         }
         let mut left = false;
         for gone in self.ring_members.iter().filter(|id| !members.contains(id)) {
+            // Only departures are recorded here. A new member counts once its NODEINFO arrives.
             if let Some(node) = self.nodes.get_mut(gone) {
                 node.state = NodeState::Dead;
             }
@@ -52,6 +53,8 @@ impl Votequorum {
             return true;
         };
         if !core::mem::replace(&mut sync.introduced, true) {
+            // The node's record has to come first, because receivers drop the device's votes of a
+            // node that they don't know.
             self.send_node_info();
             self.send_device_info();
             // A registration from an interrupted synchronisation was dropped with its messages, and
@@ -65,6 +68,8 @@ impl Votequorum {
             }
         }
         let waits = self.sync.is_some_and(|sync| sync.awaits_device);
+        // The ring waits for the device's vote, so that its first verdict includes it. A device
+        // that has unregistered meanwhile will never poll.
         !(waits && self.own_record().has(flag::DEVICE_REGISTERED))
     }
 

@@ -60,6 +60,7 @@ impl Votequorum {
     /// Returns the votes that a partition with this tally needs. `expected`, unless 0, overrides
     /// the members' expected votes.
     pub(super) fn threshold(&self, tally: &Tally, allow_decrease: bool, expected: u32) -> u32 {
+        // `two_node` comes first, since it also overrides the rule that the threshold never sinks.
         if self.two_node_applies(tally.voters) {
             return 1;
         }
@@ -69,6 +70,8 @@ impl Votequorum {
             tally.highest
         };
         let needed = majority(expected).max(majority(tally.votes));
+        // A partition that has lost members keeps its threshold. Otherwise each side of a split
+        // could find a majority among its own members.
         if allow_decrease {
             needed
         } else {
@@ -79,6 +82,8 @@ impl Votequorum {
     /// Returns true if one vote is enough for this many voters.
     pub(super) fn two_node_applies(&self, voters: u32) -> bool {
         let known = match self.settings.two_node_semantics {
+            // A third known node ends `two_node`, even after it has left the ring: it may be
+            // running on the other side of a split.
             TwoNode::Strict => self.nodes.len() - self.removed.len() <= 2,
             TwoNode::Corosync => true,
         };
@@ -88,6 +93,7 @@ impl Votequorum {
     /// Recounts the votes and decides. With `by_nodes`, the members' expected votes are set to the
     /// number of members.
     pub(super) fn recalculate(&mut self, allow_decrease: bool, by_nodes: bool) {
+        // As in corosync, the device's votes count here even while it doesn't cast them.
         let device = u32::from(self.device.votes != 0);
         let votes = self.members().fold(self.device.votes, |sum, (_, node)| {
             sum.wrapping_add(node.votes)
@@ -120,12 +126,16 @@ impl Votequorum {
     /// going to.
     fn decide(&mut self, tally: &Tally) {
         if self.settings.wait_for_all != 0 && self.waiting == Some(true) {
+            // corosync tests for equality. More votes than expected can't block quorum, because
+            // `recalculate` has just raised the expected votes.
             if tally.votes != self.own_record().expected {
                 self.reason = Reason::WaitForAll;
                 return;
             }
             self.set_waiting(false);
         }
+        // Only a majority moves the tie breaker. In a tie, each half would otherwise choose its own
+        // lowest or highest node, and both halves would win.
         if u32::from(self.quorum) <= tally.votes {
             self.extremes = tie_breaker::lowest_and_highest(self.members().map(|(id, _)| id));
         }
@@ -138,6 +148,8 @@ impl Votequorum {
         if self.settings.wait_for_all != 0 {
             self.set_waiting(!quorate);
         }
+        // During synchronisation, the result may flip with each member's announcement. Clients only
+        // get the final result, from `sync_activate`.
         if changed && self.sync.is_none() {
             self.publish();
         }

@@ -84,6 +84,8 @@ impl Commit {
         fill_entry(cx, &mut token);
         cx.stats.commit_entered += 1;
         cx.event(Event::Commit(token.ring_id));
+        // corosync falls silent once it has passed the commit token on, and nodes that are still
+        // gathering may then take it for dead. So by default the JOINs go on until recovery.
         if !cx.timing.repeats_join_in_commit {
             cx.stop_joining();
         }
@@ -95,6 +97,8 @@ impl Commit {
         if cx.preallocation.is_none() {
             cx.output(Output::Store(token.ring_id.seq));
         }
+        // `fill_entry` has advanced the index to the successor. After the last member, it wraps to
+        // the representative.
         let mut hop = Hop::to(members[token.memb_index % members.len()]);
         hop.send_commit(cx, &mut token);
         cx.await_token(Duration::ZERO);
@@ -104,6 +108,8 @@ impl Commit {
     /// Handles the commit token returning with all entries, which completes the membership.
     pub(super) fn on_commit(&mut self, cx: &mut Context, token: wire::Commit) -> Option<Phase> {
         let same_members = token.members.iter().map(|(node, _)| node).eq(&self.members);
+        // The token of the first rotation may be retransmitted. Only a token with every member's
+        // entry starts recovery.
         if token.ring_id != cx.ring_id || token.memb_index != self.members.len() || !same_members {
             return None;
         }
@@ -166,6 +172,8 @@ fn fill_entry(cx: &Context, token: &mut wire::Commit) {
     let mut same_ring: Vec<_> = same_ring
         .filter(|entry| entry.ring_id == installed.ring_id)
         .collect();
+    // A member without gaps may still lack the ring's last messages, and can't know it. That only
+    // shows in comparison with the `aru` of the other members.
     let most = same_ring
         .iter()
         .map(|entry| super::seq::Seq(entry.aru))

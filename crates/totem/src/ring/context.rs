@@ -32,7 +32,6 @@ use crate::{Instant, NodeId, RingId};
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct InstalledRing {
-    /// The ring's id.
     pub(super) ring_id: RingId,
     /// The ring's members, ascending; empty before the first ring.
     pub(super) members: Vec<NodeId>,
@@ -81,7 +80,6 @@ pub(super) struct Context {
     pub(super) ring_seq_high: u64,
     /// The nodes whose JOINs claim a ring sequence number implausibly far ahead of ours.
     claims: Claims,
-    /// The last ring that this node has installed.
     pub(super) installed: InstalledRing,
     /// Totem's join list and failed list.
     pub(super) lists: Lists,
@@ -246,6 +244,8 @@ impl Context {
 
     pub(super) fn reconfigure(&mut self, nodes: &[NodeId], timing: &Timing) {
         let before = core::mem::replace(&mut self.nodes, lists::ascending(nodes).into_owned());
+        // A removed node may still be on the ring and in other nodes' JOINs. It is remembered, so
+        // that those frames aren't dropped as foreign.
         self.former.extend(before);
         self.former.retain(|node| !nodes.contains(node));
         self.former.sort_unstable();
@@ -419,7 +419,6 @@ impl Context {
         self.outputs.insert(at, token);
     }
 
-    /// Encodes a token.
     pub(super) fn encode_token(&mut self, token: &Token) -> Bytes {
         let mut w = self.arena.writer(token.encoded_len());
         token.write(&mut w);
@@ -513,10 +512,9 @@ impl Context {
 
     /// Sends a frame to all other nodes. Nodes of other rings react to it by merging with this
     /// ring.
-    ///
-    /// A node that receives nothing couldn't complete such a merge. It sends a hold cancel instead,
-    /// which disturbs no ring.
     pub(super) fn send_to_others(&mut self, mut bytes: Bytes) {
+        // A node that receives nothing couldn't complete such a merge. It sends a hold cancel
+        // instead, which disturbs no ring.
         if !self.ask(|rules, view| rules.may_announce(view)) {
             let call = HoldCancel {
                 header: Header::new(self.me),
@@ -539,13 +537,13 @@ impl Context {
     }
 
     /// Returns how long a representative that runs ringwright holds the token of an idle ring.
-    ///
-    /// The short hold limit serves three things: early detection, the renewal of leases, and the
-    /// search for absent nodes. A ring that needs none of them rests as long as corosync's. Beside
-    /// corosync, a member may not know that the token rests, and would have to wait for it.
     pub(super) fn hold_time(&self) -> Duration {
         let ring = &self.installed;
         let is_complete = ring.uses_extensions && ring.members.len() == self.nodes.len();
+        // The short hold limit serves early failure detection, the renewal of leases, and the
+        // search for absent nodes. A ring that needs none of the three rests as long as corosync's.
+        // Beside corosync the limit stays short, because a member may not know that the token
+        // rests, and would have to wait for it.
         if self.detector.modes.mode.is_patient() && self.queueing_max.is_none() && is_complete {
             self.timing.hold
         } else {

@@ -123,7 +123,6 @@ pub trait Source {
 pub struct Ring {
     /// The state that all phases share.
     cx: Context,
-    /// The present phase, with its own state.
     phase: Phase,
 }
 
@@ -214,6 +213,8 @@ impl Ring {
         self.cx.reconfigure(nodes, timing);
         let cx = &mut self.cx;
         let has_lost_member = cx.lists.candidates().any(|node| !cx.is_listed(node));
+        // Nobody listens to a removed member any more, so the token is certain to stop there. A
+        // fast ring doesn't wait out the whole token timeout for that.
         if let (true, Some(due), Some(wait)) = (
             has_lost_member,
             cx.timers.at(Timer::TokenLoss),
@@ -472,6 +473,7 @@ impl Ring {
                 let next = match &mut self.phase {
                     Phase::Operational(phase) => phase.on_token(&mut self.cx, token, source),
                     Phase::Recovery(phase) => phase.on_token(&mut self.cx, token),
+                    // The ring that this token belongs to has been given up, or isn't complete yet.
                     Phase::Gather(_) | Phase::Commit(_) => None,
                 };
                 self.enter(next);
@@ -563,6 +565,8 @@ impl Ring {
     }
 
     fn on_hold_cancel(&mut self, cancel: &HoldCancel) {
+        // The detector sees the frame whatever its ring, because an isolated node on another ring
+        // calls with hold cancels.
         self.observe(Observation::HoldCancel(cancel));
         if cancel.ring_id != self.cx.ring_id {
             return;
@@ -594,6 +598,7 @@ impl Ring {
         let is_accepted = self
             .cx
             .ask(|rules, view| rules.accepts_frame(view, from, Some(join)));
+        // A LEAVE asks for no merge, so it doesn't wait for a write.
         if !is_accepted || !join.is_leave() && self.waits_for_disk(from, join.ring_seq) {
             return;
         }

@@ -9,6 +9,7 @@ pub(super) struct Random(pub(super) u64);
 
 impl Random {
     pub(super) fn next(&mut self) -> u64 {
+        // An xorshift generator never leaves the state 0, and the seed may be 0.
         let mut x = self.0 | 1;
         x ^= x >> 12;
         x ^= x << 25;

@@ -117,6 +117,8 @@ impl Recovery {
     /// Handles the commit token after its second rotation: the representative sends the ring's
     /// first token.
     pub(super) fn on_commit(&mut self, cx: &mut Context, token: &wire::Commit) {
+        // Each hop raises `token_seq` by one, so a lower value is a retransmission from an earlier
+        // hop. `originated` keeps a duplicate of the last hop from creating a second token.
         let second_round = token.token_seq as usize >= 2 * self.members.len();
         if token.ring_id == cx.ring_id
             && cx.ring_id.rep == cx.me
@@ -197,6 +199,8 @@ impl Recovery {
             self.install_seq = Seq(token.seq);
         }
         let all_have = !self.install_seq.follows(Seq(token.aru));
+        // One visit with a sufficient `aru` isn't proof, since a later member may still lower it.
+        // These counts are corosync's, so all members of a mixed ring install within one rotation.
         self.rotations = if self.retrans_flg_clear >= 3 && all_have {
             self.rotations + 1
         } else {
@@ -263,6 +267,7 @@ fn comes_from_our_ring(cx: &Context, node: NodeId, entry: &CommitEntry) -> bool 
 /// Returns the old messages that a member from our old ring may lack. All members send their own
 /// copies, so duplicates are normal.
 fn old_messages(cx: &Context, survivors: &[&(NodeId, CommitEntry)]) -> VecDeque<(Seq, Bytes)> {
+    // No survivor has a gap or lags behind another survivor; see `commit::fill_entry`.
     if survivors.iter().all(|(_, entry)| entry.received != 0) {
         return VecDeque::new();
     }
@@ -271,6 +276,8 @@ fn old_messages(cx: &Context, survivors: &[&(NodeId, CommitEntry)]) -> VecDeque<
         .iter()
         .map(|(_, entry)| Seq(entry.aru))
         .fold(window.high(), Seq::earlier);
+    // The old ring's own recovery messages were dealt with when that ring was installed, and are
+    // never delivered.
     let old = window
         .after(lowest)
         .filter(|(_, stored)| !stored.encapsulated);

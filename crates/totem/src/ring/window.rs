@@ -31,16 +31,13 @@ pub(super) struct StoredMessage {
 enum Slot {
     /// Not received; seen missing at this many token visits.
     Missing(u32),
-    /// The message has been received.
     Have(StoredMessage),
 }
 
 /// The result of storing a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum InsertResult {
-    /// The message was stored.
     New,
-    /// The message had been received before.
     Duplicate,
     /// Too far ahead to be stored.
     OutOfWindow,
@@ -98,6 +95,7 @@ impl Window {
     }
 
     pub(super) fn insert(&mut self, seq: Seq, stored: StoredMessage) -> InsertResult {
+        // Only messages that were received are freed, so this one is a late retransmission.
         if !seq.follows(self.freed) {
             return InsertResult::Duplicate;
         }

@@ -62,9 +62,7 @@ pub struct Sync {
     /// Our services, ascending.
     local: Vec<u32>,
     stage: Stage,
-    /// The ring that is being synchronised.
     ring_id: RingId,
-    /// The members of that ring.
     members: Vec<NodeId>,
     /// The services of all members, ascending.
     services: Vec<u32>,

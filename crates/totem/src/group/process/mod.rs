@@ -316,6 +316,8 @@ impl Groups {
             Message::ProcLeave { group, pid, reason } => {
                 let leaver = Process { node: from, pid };
                 self.remove_where(reason, |name, process| *name == group && *process == leaver);
+                // A local process is told of its own leave, even if it was the group's last member
+                // on this node.
                 self.publish_to(&group, from == self.me);
                 self.publish();
             }
@@ -372,9 +374,6 @@ impl Groups {
     }
 
     /// Appends a part of a long message. Returns the whole message once its last part has arrived.
-    ///
-    /// A node collects the parts even if it has no member in the group, because a local process
-    /// that joins before the last part is owed the message.
     fn reassemble(
         &mut self,
         group: &GroupName,
@@ -383,6 +382,8 @@ impl Groups {
         total: u32,
         part: &[u8],
     ) -> Option<Bytes> {
+        // A node collects the parts even if it has no member in the group, because a local process
+        // that joins before the last part is owed the message.
         let group = self.by_name.get_mut(group);
         // Only a member's leave frees its buffer, so other processes get none.
         let Some(group) = group.filter(|group| group.members.contains(&sender)) else {

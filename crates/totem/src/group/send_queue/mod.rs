@@ -209,6 +209,8 @@ impl SendQueue {
 
     /// Writes the next packet, if anything is queued. Its pieces take at most `max` bytes.
     pub fn write_next(&mut self, w: &mut Writer, max: usize) {
+        // Receivers hold the beginning of a message that was restarted or dropped. They have to
+        // discard it before any other data arrives.
         if core::mem::take(&mut self.cut_off) {
             self.discard_packet().write(w);
         } else if !self.messages.is_empty() {

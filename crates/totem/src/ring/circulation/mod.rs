@@ -145,6 +145,8 @@ impl Circulation {
             return None;
         }
         let seq = Seq(token.seq);
+        // No node can have a message that the token hasn't numbered yet, and no sender may run past
+        // the receive window. Such a token is a peer's mistake, and must not disturb this node.
         if window.aru().follows(seq) || seq.ahead_of(window.freed()) > WINDOW_MAX {
             cx.drop_implausible("token sequence");
             return None;
@@ -153,6 +155,8 @@ impl Circulation {
         cx.note_visit();
         self.note_load(cx, token);
         self.note_rotation(cx, token);
+        // A member later in the ring may still lower `aru`, so one visit proves nothing. Only the
+        // lower value of two consecutive visits has passed every member.
         self.safe = Seq(token.aru).earlier(self.last_aru);
         self.packet_length.on_visit(
             self.safe,
@@ -205,6 +209,7 @@ impl Circulation {
     /// will hold the token.
     fn note_rotation(&mut self, cx: &mut Context, token: &Token) {
         let silence = cx.now.since(self.accepted);
+        // The first token of a ring ends no rotation, so there is nothing to measure yet.
         if self.token_seq != cx.origin().previous() {
             let rest = self.hold_time(cx);
             cx.detector.latency.note_rotation(cx.now, silence, rest);
@@ -230,6 +235,9 @@ impl Circulation {
         }
         self.last_seq = Seq(token.seq);
         let wanted = cx.timing.cancel_token_hold_on_retransmit && !token.rtr.is_empty();
+        // A member that permanently lacks a message only leaves after `fail_recv_const` visits.
+        // Holding the token at each of those visits would delay its exit, so the token is kept
+        // moving.
         let is_driven = self.aru_unchanged > idle.saturating_add(cx.timing.holds_while_missing);
         let is_idle = self.seq_unchanged > 0 && token.aru == token.seq && token.backlog == 0;
         let count = |visits: u32| if is_idle { visits.saturating_add(1) } else { 0 };
@@ -269,9 +277,6 @@ impl Circulation {
     }
 
     /// Returns the retransmission timeout for the token that was just forwarded or held.
-    ///
-    /// After recent token losses, the timeout leaves out the hold time. Otherwise each loss would
-    /// cost a full hold time, and a few losses in one rotation would look like a failed node.
     fn retransmit_after(&self, cx: &Context) -> Duration {
         let again = cx.timing.retransmit();
         // On a busy ring, each lost token would cost the time of many rotations.
@@ -280,6 +285,9 @@ impl Circulation {
             return late.max(RETRANSMIT_MIN).min(again);
         }
         let rest = self.hold_time(cx);
+        // Held rotations have lately taken much too long, so tokens are being lost. The timeout
+        // then leaves out the hold time. Otherwise each loss would cost a full hold time, and a few
+        // losses in one rotation would look like a failed node.
         let loses = !is_rep(cx) && self.slowest_held_rotation > rest + again * 2;
         let after = if loses { again } else { rest + again };
         after.min(cx.timing.token_retransmit)
@@ -308,6 +316,8 @@ impl Circulation {
             .retain(|request| Seq(request.seq).follows(window.freed()));
         sort_requests(token, window);
         let has_overflowed = self.flow.shows_overflow(&cx.timing, token);
+        // Retransmissions and new messages share one allowance. Retransmissions go first, because a
+        // member can deliver nothing beyond its first gap.
         let mut allowed = self.flow.allowance(&cx.timing, token, waiting);
         let answered = if self.may_resend(cx) {
             self.answer_requests(cx, token, window, allowed)
@@ -331,6 +341,8 @@ impl Circulation {
         let mut seq = Seq(token.seq);
         let sent = self.send_messages(cx, &mut seq, window, source, (encapsulated, allowed));
         token.seq = seq.0;
+        // The visit was judged idle by the token's backlog, which doesn't include this node's new
+        // messages yet.
         if self.idle_visits.is_some() && waiting > 0 {
             (self.idle_visits, self.held) = (Some(0), false);
         }
@@ -361,10 +373,6 @@ impl Circulation {
     }
 
     /// Resends up to `allowed` of the requested messages that this node has. Returns their number.
-    ///
-    /// If this node answered the same request at the previous visit, its answer didn't arrive. The
-    /// request then stays in the token, since the next node may have a working path to the
-    /// requester.
     fn answer_requests(
         &mut self,
         cx: &mut Context,
@@ -389,6 +397,9 @@ impl Circulation {
                 to: super::Target::All,
                 bytes: stored.datagram.clone(),
             });
+            // If this node answered the same request last time, its answer didn't arrive. The
+            // request then stays in the token, since the next node may have a working path to the
+            // requester. corosync always removes it.
             resent_before.contains(&request.seq)
         });
         answered
@@ -479,6 +490,8 @@ impl Circulation {
             // corosync's rate, so that we don't give up sooner.
             (self.aru_unchanged, self.aru_counted) = (self.aru_unchanged + 1, cx.now);
         }
+        // Only the node that holds `aru` back gives up. Unlike in the Totem paper, it declares
+        // itself failed, as in corosync.
         if token.aru_addr == cx.me && self.has_missed_for_too_long(cx) {
             return Err(FailedToReceive);
         }
@@ -535,11 +548,10 @@ impl Circulation {
     }
 
     /// Resends a token that was lost or not forwarded in time.
-    ///
-    /// Retransmission requests make a token up to ten times as long, and a path that delays
-    /// messages may delay any long datagram. So among ringwright's nodes, the copy only keeps the
-    /// oldest requests. A node that still lacks other messages requests them again.
     pub(super) fn retransmit(&mut self, cx: &mut Context) {
+        // Retransmission requests make a token up to ten times as long, and a path that delays
+        // messages may delay any long datagram. So among ringwright's nodes, the copy only keeps
+        // the oldest requests. A node that still lacks other messages requests them again.
         if let Ok(Frame::Token(mut token)) = Frame::decode(&self.hop.last_token)
             && token.sender_lease.is_some()
             && token.rtr.len() > REQUESTS_RESENT
@@ -582,6 +594,8 @@ impl Circulation {
     pub(super) fn on_hold_cancel(&mut self, cx: &mut Context) {
         self.seq_unchanged = 0;
         self.idle_visits = self.idle_visits.and(Some(0));
+        // Only a token that is really held is sent. corosync's representative always resends its
+        // last token here, which causes a duplicate.
         if cx.timers.is_set(Timer::Hold) {
             cx.timers.cancel(Timer::Hold);
             self.release(cx);
@@ -625,6 +639,8 @@ fn sort_requests(token: &mut Token, window: &Window) {
 /// Adds requests to the token for the messages that this node has been missing for
 /// `miss_count_const` visits.
 fn request_missing(cx: &mut Context, token: &mut Token, window: &mut Window) {
+    // With the sender lease, `sort_requests` keeps the oldest requests, so this node's requests may
+    // displace newer ones from a full token. Beside corosync, they only get the free entries.
     let capacity = RTR_MAX.saturating_sub(token.sender_lease.map_or(token.rtr.len(), |_| 0));
     let asks = |token: &Token, seq: Seq| token.rtr.iter().any(|request| request.seq == seq.0);
     let mut overdue = window.count_missing_visits(

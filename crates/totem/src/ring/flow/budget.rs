@@ -85,9 +85,12 @@ impl Budget {
                 fits.max(self.capacity)
             };
         }
+        // A rotation in which the token was held says nothing about the network's latency.
         if rest.is_zero() {
             self.note_base_latency(length, load.max(carried));
         }
+        // A rotation that is slow with so few bytes may mean a narrow link, or members that are far
+        // apart. `probe` tells the two apart with empty rotations.
         let is_slow_and_light = (BUSY_MIN..ROTATION_BYTES_MIN * EXTRAPOLATION_MAX)
             .contains(&load.max(carried))
             && queued > target / 4 + previous.hold_time + rest;

@@ -57,6 +57,7 @@ impl PacketLength {
 
     /// Records that this node has sent `bytes` at once, ending with the packet `last`.
     pub(in crate::ring) fn on_burst(&mut self, last: Seq, bytes: usize) {
+        // A shorter burst is expected to fit into any queue, so its fate teaches nothing.
         if bytes > PACKET_SAFE {
             self.watched.get_or_insert(Burst {
                 last,
@@ -68,9 +69,6 @@ impl PacketLength {
 
     /// Adapts the limit at a visit of the token. All members are known to have the packets up to
     /// `safe`, and a visit may always send `count` packets.
-    ///
-    /// Packets only grow beyond 9,000 bytes if all members run ringwright. Only then can a receiver
-    /// combine fragments from several copies of a long packet, should a queue shrink.
     pub(in crate::ring) fn on_visit(&mut self, safe: Seq, count: u32, uses_extensions: bool) {
         let Some(burst) = &mut self.watched else {
             return;
@@ -83,6 +81,8 @@ impl PacketLength {
                 self.max = self.max.min(PACKET_SAFE);
                 self.losses = Some(self.losses.unwrap_or(0).saturating_add(1));
             }
+            // One loss may be chance. Losses in a row, or a loss that retransmissions don't repair,
+            // mean that a queue is shorter than the burst.
             let is_repeated =
                 burst.visits == VISITS_TO_CONFIRM && self.losses >= Some(LOSSES_IN_A_ROW);
             if is_repeated || burst.visits == VISITS_TO_REPAIR {
@@ -98,6 +98,9 @@ impl PacketLength {
             } else {
                 half
             };
+            // Packets only grow beyond 9,000 bytes if all members run ringwright. Only then can a
+            // receiver combine fragments from several copies of a long packet, should a queue
+            // shrink.
             self.max = self.max.max(if uses_extensions {
                 next
             } else {

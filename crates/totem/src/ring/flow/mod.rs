@@ -46,6 +46,9 @@ impl Flow {
         // Each node gets a share of the window that is proportional to its backlog.
         if all_waiting != 0 {
             let share = u64::from(window) * u64::from(self.backlog) / u64::from(all_waiting);
+            // The share is computed from the backlog that this node announced at its previous
+            // visit. It is 0 for a node that has just begun to send, and then doesn't limit the
+            // node, as in corosync.
             if share > 0 {
                 allowed = allowed.min(u32::try_from(share).unwrap_or(u32::MAX));
             }
@@ -67,10 +70,9 @@ impl Flow {
     }
 
     /// Replaces the previous visit's figures in the token with this visit's.
-    ///
-    /// A burst is announced as `max_messages`. Otherwise, corosync would leave the whole window to
-    /// this node.
     pub(super) fn account(&mut self, timing: &Timing, token: &mut Token, sent: u32, waiting: u32) {
+        // A longer burst is announced as `max_messages`. Otherwise corosync would leave the whole
+        // window to this node.
         let sent = sent.min(timing.max_messages);
         // The subtraction saturates because a corrected token lacks our share of the previous
         // visit.
@@ -83,14 +85,15 @@ impl Flow {
         self.backlog = waiting;
     }
 
-    /// Returns true if the token's requests suggest that a burst has overflowed a queue, which
-    /// drops packets in a row or a large part of them. Shorter bursts don't help against the
-    /// scattered losses of a bad cable. corosync's requests are unsorted, so all of them count.
+    /// Returns true if the token's requests suggest that a burst has overflowed a queue.
     pub(super) fn shows_overflow(&self, timing: &Timing, token: &Token) -> bool {
         let (requests, run) = (&token.rtr, usize::from(LOSSES_IN_A_ROW));
+        // corosync's requests are unsorted and show no pattern, so any request counts.
         if token.sender_lease.is_none() {
             return !requests.is_empty();
         }
+        // A full queue drops packets in a row, or a large part of the burst. Scattered losses, as
+        // on a bad cable, don't count, because shorter bursts wouldn't help against them.
         let is_run = |row: &[RetransmitRequest]| {
             row[run - 1].seq.wrapping_sub(row[0].seq) < LOSSES_IN_A_ROW.into()
         };

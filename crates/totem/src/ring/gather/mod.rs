@@ -60,6 +60,7 @@ impl Gather {
     /// consensus.
     pub(super) fn on_join(cx: &mut Context, join: &Join) -> Option<Phase> {
         let skip = cx.has_unannounced_skip().then_some(GatherReason::Join);
+        // A JOIN that changes nothing must not restart the phase, or gathering might never end.
         if let Some(reason) = merge_join(cx, join).or(skip) {
             return Some(Phase::Gather(Self::enter(cx, reason)));
         }
@@ -73,6 +74,8 @@ impl Gather {
             .iter()
             .map(|&(node, _)| node)
             .eq(cx.lists.candidates());
+        // As in corosync, the token is judged by its members and its sequence number alone. This
+        // node need not have seen consensus itself, so a lost JOIN doesn't stop the ring.
         if !same_members || token.ring_id.seq <= cx.ring_id.seq {
             return None;
         }
@@ -89,6 +92,8 @@ impl Gather {
     /// Creates the commit token if all candidates agree and this node is their representative.
     pub(super) fn commit_if_agreed(cx: &mut Context) -> Option<Phase> {
         let is_agreed = cx.ask(|rules, view| rules.has_consensus(view));
+        // Totem numbers a new ring four above the highest known ring. If that number isn't on disk
+        // yet, `Ring::handle_preallocated` tries again.
         if !is_agreed || !cx.preallocate(cx.ring_seq_high + 4) {
             return None;
         }
@@ -119,6 +124,8 @@ impl Gather {
 pub(super) fn merge_join(cx: &mut Context, join: &Join) -> Option<GatherReason> {
     let mut has_grown = false;
     for &node in &join.proc_list {
+        // As in corosync, a node on the failed list has no say in the next ring, so its join list
+        // isn't merged.
         if !cx.lists.is_failed(join.system_from) && cx.lists.add_to_join_list(node) {
             has_grown = true;
             // A node that is only in the sender's nodelist can't be on a ring with this node.

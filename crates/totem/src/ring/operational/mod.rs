@@ -28,7 +28,6 @@ use sender_lease::SenderLeaseState;
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub(super) struct Operational {
-    /// The handling of the token.
     pub(super) circulation: Circulation,
     /// The sender lease; `None` unless all members have agreed to use it.
     sender_lease: Option<SenderLeaseState>,
@@ -49,6 +48,8 @@ impl Operational {
     ) -> Self {
         cx.stats.operational_entered += 1;
         cx.stats.continuous_gather = 0;
+        // Recovery has filled gaps in the old ring's messages. The messages up to the first
+        // remaining gap still belong to the old configuration, so they come first.
         deliver(cx);
 
         let transitional = core::mem::take(&mut recovery.transitional);
@@ -114,6 +115,8 @@ impl Operational {
         token: Token,
         source: &mut dyn Source,
     ) -> Option<Phase> {
+        // `accept` checks this too, but a duplicate must not reach the sender lease first: it would
+        // count as a sign of life, and might be delayed in place of the real token.
         if !self.circulation.is_next(cx, &token) {
             return None;
         }
@@ -123,6 +126,8 @@ impl Operational {
                 let may_send = self.circulation.may_send_more() && source.backlog() == 0;
                 lease.on_arrival(cx, token, may_send)?
             }
+            // The members have agreed in recovery whether this ring has a sender lease, and only a
+            // member can hold it.
             _ => {
                 cx.drop_implausible("sender lease of a token");
                 return None;
@@ -186,9 +191,10 @@ impl Operational {
         self.take_token(cx, token, source)
     }
 
-    /// Sends a merge detection frame if this node is the representative. A ring of ringwright nodes
-    /// that has the whole nodelist sends none, as there can be no other ring.
+    /// Sends a merge detection frame if this node is the representative.
     fn send_merge_detect(&self, cx: &mut Context) {
+        // A ring of ringwright nodes that has the whole nodelist sends none, as there can be no
+        // other ring.
         let is_complete = self.sender_lease.is_some() && cx.installed.members == cx.nodes;
         if cx.ring_id.rep == cx.me && !is_complete {
             cx.stats.memb_merge_detect_tx += 1;
@@ -253,6 +259,7 @@ impl Operational {
         if !cx.ask(|rules, view| rules.is_interrupted_by(view, join)) {
             return None;
         }
+        // A node that leaves no longer waits for its postponed merge.
         if join.is_leave() {
             self.waiting_to_join.remove(&from);
         } else if self.postpones_merge(cx, from) {
@@ -276,6 +283,7 @@ impl Operational {
         }
         let aru_before = self.circulation.accept(cx, token, window)?;
         let safe = self.circulation.safe;
+        // A message is kept until no member can request it, and this node has delivered it.
         window.free(safe.earlier(cx.installed.delivered));
         cx.evidence
             .note_spread(cx.now, safe, cx.installed.delivered);
@@ -345,6 +353,8 @@ fn deliver_past_gaps(cx: &mut Context, transitional: &[NodeId]) {
         .collect();
     for (seq, stored) in rest {
         cx.installed.delivered = seq;
+        // A departed node's message may depend on a message in a gap, so extended virtual synchrony
+        // forbids delivering it.
         if transitional.contains(&stored.from) {
             deliver_stored(cx, &stored);
         }

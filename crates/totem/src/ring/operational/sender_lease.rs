@@ -126,6 +126,8 @@ impl SenderLeaseState {
         let lease = token.sender_lease.filter(|lease| self.is_newer(*lease));
         let lease = lease.unwrap_or(self.known);
         token.sender_lease = Some(lease);
+        // The holder sends without the token, so the token's `seq` may lag behind. Each node raises
+        // it to what it has received without a gap, so that `aru` never exceeds `seq`.
         if lease.holder != TOKEN {
             token.seq = Seq(token.seq).later(self.seq).later(window.aru()).0;
         }
@@ -199,6 +201,7 @@ impl SenderLeaseState {
         }
         match *extension {
             Extension::LeaseRequest => _ = self.requesters.insert(from),
+            // The token also carries each change of the holder, and may have overtaken this grant.
             Extension::LeaseGrant(lease, _) if !self.is_newer(lease) => {}
             Extension::LeaseGrant(lease, seq) => {
                 if lease.holder != cx.me || Seq(seq).ahead_of(self.seq) > WINDOW_MAX {
@@ -245,6 +248,7 @@ impl SenderLeaseState {
         // If the token has shown that another member has a backlog, the lease stays here until the
         // token collects it.
         if source.next_packet_max().is_none() && self.uncontended_visits > 0 {
+            // The next requester in ring order gets the lease, wrapping around at the highest id.
             let next = self
                 .requesters
                 .range(cx.me..)

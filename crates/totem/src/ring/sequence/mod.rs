@@ -109,6 +109,8 @@ impl Claims {
             last: now,
         };
         let claim = self.0.entry(node).or_insert(new);
+        // An honest peer goes on forming rings while it waits, so its number may grow within one
+        // claim.
         let same = (claim.seq..=claim.seq.saturating_add(LEAP_MAX)).contains(&seq);
         if !same || now.since(claim.last) > suspect_timeout * CLAIM_GAP_MAX {
             *claim = new;
