@@ -43,7 +43,6 @@ impl LinkSettings {
 /// The encrypted links to all peers.
 #[derive(Debug)]
 pub struct Links {
-    /// kronosnet's protocol.
     knet: Knet,
     /// How far the protocol's clock is ahead of the node's. It keeps the timestamps in pings rising
     /// across restarts.
@@ -134,6 +133,7 @@ impl Links {
         bytes: &mut [u8],
         outputs: &mut VecDeque<Output>,
     ) {
+        // A dual-stack socket reports an IPv4 sender as an IPv4-mapped IPv6 address.
         let from = sender.ip().to_canonical();
         self.feed(now, knet::Input::Datagram { link, from, bytes });
         self.take_outputs(now, Some(sender), outputs);

@@ -49,7 +49,6 @@ pub(super) struct ReplicaInstance {
     pub(super) name: String,
     /// The process group whose members run the replica.
     pub(super) group: GroupName,
-    /// The protocol.
     pub(super) replica: Replica,
     /// The nodes in the group.
     pub(super) members: BTreeSet<u32>,

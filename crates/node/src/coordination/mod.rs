@@ -258,6 +258,7 @@ impl Coordinator {
     pub fn on_datagram(&mut self, now: Duration, datagram: &[u8]) {
         if self.pass_datagram(now, datagram).is_none() {
             self.undecodable += 1;
+            // Reporting only at powers of two keeps a flood of bad datagrams from flooding the log.
             if self.undecodable.is_power_of_two() {
                 let output =
                     Output::Undecodable(self.undecodable, direct::unknown_format(datagram));

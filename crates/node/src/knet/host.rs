@@ -93,6 +93,7 @@ impl PeerHost {
         Self {
             id,
             links: Vec::new(),
+            // This is above every link number, so that round-robin begins with the lowest link.
             turn: u8::MAX,
             inbox: Inbox::default(),
             numbers: ReplayWindow::default(),

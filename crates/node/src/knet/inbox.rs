@@ -39,6 +39,8 @@ impl Inbox {
     /// [`DropReason::Misdirected`] for the frames of network devices, [`DropReason::Malformed`] for
     /// a fragment that contradicts earlier ones, and [`DropReason::Compression`].
     pub fn take<'a>(&mut self, data: &Data<'a>) -> Result<Received<'a>, DropReason> {
+        // Only channel 0 carries Totem. libknet uses other channels for the frames of a nozzle
+        // device.
         if data.channel != 0 {
             return Err(DropReason::Misdirected);
         }

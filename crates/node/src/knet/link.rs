@@ -139,7 +139,6 @@ pub(crate) struct Link {
     evidence: u32,
     /// The search for the path's MTU.
     pub(crate) path: Discovery,
-    /// The link's counters.
     pub(crate) stats: LinkStats,
 }
 
@@ -217,6 +216,8 @@ impl Link {
             .carried
             .is_some_and(|at| at >= pinged + IDLE_CHECK_INTERVAL);
         let wait = match (self.is_up, self.unanswered) {
+            // Checking a link quickly only pays if it carries messages, and another path could take
+            // them over.
             (true, 0) if is_redundant && self.load >= BUSY_MESSAGES => {
                 self.check_after(pinged, CHECK_INTERVAL)
             }
@@ -232,6 +233,8 @@ impl Link {
             (false, _) if redundancy != Redundancy::Unreachable => interval,
             // A long token timeout needn't delay a node that starts.
             (false, _) if self.heard >= pinged && !self.is_ready() => repeat.min(SETUP_INTERVAL),
+            // The node is unreachable, but has shown signs of life or was lost only recently, so it
+            // may be back at any moment.
             (false, _) if self.heard >= pinged || self.is_expected_back(pinged) => repeat,
             (false, _) => interval,
         };
@@ -243,6 +246,8 @@ impl Link {
         let pause = self
             .scaling
             .map_or(Duration::ZERO, IntervalScaling::ping_pause);
+        // No ping is repeated before its answer is late, so a slow network isn't flooded. The
+        // configured interval remains the upper limit.
         pinged + wait.max(pause).max(self.answer_timeout()).min(interval)
     }
 
@@ -466,6 +471,8 @@ impl Link {
     }
 
     pub(crate) fn take_down(&mut self, now: Instant, cause: Cause) {
+        // A closed port means that the process is gone, so frequent pings would be in vain. Any
+        // other failure may end at any moment.
         if cause == Cause::Refused {
             self.missed_until = now;
         } else {

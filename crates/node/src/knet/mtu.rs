@@ -181,12 +181,13 @@ impl Discovery {
         }
     }
 
-    /// Records that a size got no reply, and so is too long. If the size got through before, the
-    /// path has changed, and the search starts from the minimum.
+    /// Records that a size got no reply, and so is too long.
     fn on_probe_lost(&mut self, size: u16) {
         self.trial = None;
         self.bad = Some(size);
         self.searching = true;
+        // This size got through before, so the path has changed. The search starts again from the
+        // minimum.
         if size <= self.good {
             self.good = SIZE_MIN;
         }
@@ -194,6 +195,8 @@ impl Discovery {
 
     /// Returns the next size to try.
     fn next_size(&self) -> Option<u16> {
+        // The first probe is as long as the kernel allows. On most paths it arrives, and the search
+        // ends with that one probe.
         let Some(bad) = self.bad else {
             return (self.limit > self.good).then_some(self.limit);
         };

@@ -30,7 +30,6 @@ pub(crate) struct Outbox {
     pub(crate) arena: Arena,
     /// Scratch space for packets.
     buffer: Vec<u8>,
-    /// The outputs that the driver hasn't polled yet.
     pub(crate) outputs: VecDeque<Output>,
     /// The counters of all links together.
     pub(crate) stats: Stats,
@@ -202,6 +201,8 @@ pub(crate) fn read_clock(time: [u8; 16]) -> i128 {
         let bytes: [u8; 8] = time[at..at + 8].try_into().expect("8 bytes");
         (i64::from_le_bytes(bytes), i64::from_be_bytes(bytes))
     });
+    // libknet writes the time in its host's byte order and doesn't say which. The nanoseconds tell,
+    // as they must be below one second.
     let (seconds, nanos) = if (0..1_000_000_000).contains(&nanos.0) {
         (seconds.0, nanos.0)
     } else {

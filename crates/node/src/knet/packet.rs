@@ -279,6 +279,7 @@ impl<'a> Data<'a> {
         if seq == 0 {
             return Err(Malformed::Zero);
         }
+        // libknet gives a whole message the fragment number 0, and counts real fragments from 1.
         let is_whole = fragments == 1 && fragment <= 1;
         if !is_whole && (fragments < 2 || fragment == 0 || fragment > fragments) {
             return Err(Malformed::Fragment);
@@ -324,6 +325,7 @@ impl Ping {
         to.extend_from_slice(&self.time);
         to.extend_from_slice(&self.seq.to_be_bytes());
         to.push(u8::from(self.timed));
+        // Pings, which have no number, keep exactly libknet's format.
         if self.number != 0 {
             to.extend_from_slice(&self.number.to_be_bytes());
         }

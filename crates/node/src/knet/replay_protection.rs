@@ -96,6 +96,8 @@ impl ReplayWindow {
 
     /// Returns true if a message with this number may be new. libknet's messages have none: 0.
     pub(crate) fn accept(&mut self, number: u32) -> bool {
+        // An unnumbered message is only accepted from a node that doesn't number its messages, and
+        // a numbered one only after a pong has shown the node's range.
         if number == 0 || !self.is_checked() {
             return number == self.newest;
         }

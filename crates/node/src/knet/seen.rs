@@ -1,7 +1,8 @@
 //! The filter for duplicates: a message may arrive over several links, and is only delivered once.
 //!
-//! This is not the protection against replays, which is in `fresh`. When in doubt, a message counts
-//! as new: the ring ignores what it already has, but nothing may keep a live node's messages out.
+//! This is not the protection against replays, which is in `replay_protection`. When in doubt, a
+//! message counts as new: the ring ignores what it already has, but nothing may keep a live node's
+//! messages out.
 
 /// Size of the window, as in libknet.
 pub(crate) const WINDOW: u16 = 4096;
@@ -114,6 +115,8 @@ impl Seen {
         if !self.is_expired(seq) {
             return;
         }
+        // The number is far from the window in both directions, so nothing is known about its
+        // neighbours.
         if seq.wrapping_sub(self.last) >= WINDOW {
             return self.restart(seq);
         }

@@ -39,6 +39,8 @@ impl Node {
             }
             (totem::Output::Event(event), _) => self.on_event(event),
             (totem::Output::Group(event), _) => self.on_group_event(event),
+            // No ring id may be used twice, so the ring's later outputs wait until this write has
+            // completed.
             (totem::Output::Store(stable), Some(storage)) => {
                 storage.state.ring_seq = stable.ring_seq;
                 storage.next_write().blocks_ring = true;
@@ -50,6 +52,7 @@ impl Node {
                 storage.next_write().for_ring = Some(answer.into());
                 return;
             }
+            // Without a storage, the caller keeps corosync's files, and gets the output as it is.
             (totem::Output::Store(_) | totem::Output::Preallocate(_), None) => {}
             (totem::Output::Ping(node), _) => return self.ping(*node),
             (totem::Output::Drain, _) => {
@@ -114,6 +117,8 @@ impl Node {
                     has_no_provider || self.members.is_quorate,
                 );
             }
+            // Each node takes a step of a key change when its own announcement is delivered, as
+            // corosync does.
             totem::Event::Rekey { by, phase } if *by == self.stack.config().me() => {
                 if let Some(links) = &mut self.links {
                     links.rekey(self.now, *phase, &mut self.outputs);
@@ -180,6 +185,7 @@ impl Node {
             }
             _ => return,
         };
+        // The line takes the place of the effect, which was at the front of the queue.
         self.outputs
             .push_front(Output::Event(Event::diagnostic(kind, text)));
     }

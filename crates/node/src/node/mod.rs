@@ -117,6 +117,8 @@ impl Node {
                 if is_due(self.links.as_ref().and_then(Links::poll_timeout), now) {
                     self.feed_links(knet::Input::Timeout);
                 }
+                // The ring's timers wait behind the messages that have already arrived. Otherwise a
+                // token timeout could expire although the token is in the queue.
                 self.has_timeout = true;
             }
             Input::Pong(node) => self.feed(RingInput::LinkHint(LinkHint::HostUp(node))),

@@ -137,6 +137,8 @@ impl Node {
         if now.max(Instant::ZERO + since_1970) > TIME_MAX {
             return Err(StartError::invalid(InputError::TimeTooLarge));
         }
+        // Beside corosync, the list of nodes is fixed by the configuration, so a stored list is
+        // ignored.
         let kept = stored.filter(|_| !config.is_beside_corosync);
         let agreement = Agreement::new(config.agreement()?, kept)?;
         let ring = agreement.ring_config();

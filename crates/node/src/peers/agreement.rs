@@ -251,6 +251,8 @@ impl Agreement {
     /// Returns the rule by which this node counts now.
     pub(super) fn rule(&self) -> Rule {
         let is_pair = self.list.counted.nodes.len() == 2;
+        // An operator has confirmed that the partner is off, so this node counts as the tie
+        // breaker.
         if self.is_partner_off {
             Rule::TieBreaker(self.me.0)
         } else if self.list.term == 0 && is_pair && self.settings.is_durable {
@@ -433,6 +435,7 @@ impl Agreement {
         self.poll = Some((now, POLL_PAUSES.0));
         let before = (self.lingering.len(), self.is_partner_off);
         self.lingering.retain(|node, _| members.contains(node));
+        // The operator's word only holds until the two nodes meet again.
         self.is_partner_off &= members.len() == 1;
         if before != (self.lingering.len(), self.is_partner_off) {
             self.reconfigure();
@@ -623,6 +626,8 @@ impl Agreement {
     /// Fails unless the present members can take all steps to `goal`.
     fn check_way(&self, goal: &Roster, gate: &dyn Gate) -> Result<(), PeerChangeError> {
         let first = Some(self.list.counted.clone());
+        // Each roster on the way needs a majority among the present members, or the change would
+        // stop halfway.
         let mut way = core::iter::successors(first, |roster| roster.step_towards(goal));
         if !way.all(|roster| roster.is_majority(&self.ring.1)) {
             return Err(PeerChangeError::NoMajority);
@@ -720,11 +725,14 @@ impl Agreement {
             let is_reached = self.is_confirmed() && self.list.counted == request.goal;
             return Ok(is_reached || self.is_removed() && self.has_all_heard());
         }
+        // Another node's change has replaced the goal on which this request was based.
         if request.has_begun || newest.goal != request.base {
             return Err(PeerChangeError::Conflict);
         }
         self.check_way(&request.goal, gate)?;
         if self.is_confirmed() {
+            // A member that forgot the list at its next restart would count by its builder's list
+            // again.
             if let Some(node) = self.others().find(|node| !self.heard[node].is_durable) {
                 return Err(PeerChangeError::NoDirectory(node));
             }
@@ -776,6 +784,8 @@ impl Agreement {
             None => counted.step_towards(goal),
         };
         let next = next.filter(|next| counted.may_begin(self.me, next));
+        // A ring first begins a new term with the unchanged list. Once that term is confirmed, it
+        // outranks any half-made step of an earlier ring (rule 3 in `docs/internals/peers.md`).
         if self.list.term == 0 || next.is_some() && self.list.ring != self.ring.0 {
             self.begin_term(now, goal.clone());
         } else if let Some(next) = next

@@ -51,6 +51,7 @@ impl HoldOff {
     pub(super) fn on_failure(&mut self, now: Duration, reason: &str) {
         if self.end(now).is_none() {
             let is_recent = now < self.until + MEMORY;
+            // After a quiet spell the product is zero, so the pause starts again at its minimum.
             self.pause = (self.pause * GROWTH * u32::from(is_recent)).clamp(PAUSES.0, PAUSES.1);
             self.until = now + self.pause;
             self.reason = reason.chars().take(REASON_MAX).collect();

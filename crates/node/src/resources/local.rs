@@ -193,6 +193,8 @@ impl LocalResource {
                 let resource = self.declared.name.clone();
                 effects.failed_stops.push((resource, why.clone()));
             }
+            // A leased resource's failed stop counts as a success, because the end of the lease
+            // stops the resource anyway.
             if is_leased || *outcome == Outcome::NotRunning {
                 status.code = ExitCode::Ok;
             }
@@ -231,6 +233,8 @@ impl LocalResource {
                 effects.answer(attempt, ocf::Outcome::done(ExitCode::Ok));
             }
         }
+        // The lease has ended, so the program is told to stop the resource, whether or not the
+        // manager has asked for that.
         if self.running.is_none() && is_leased && self.needs_stop && self.until.is_none() {
             self.begin(now, Operation::Stop, None, 0, effects);
         }

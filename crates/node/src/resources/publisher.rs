@@ -267,6 +267,7 @@ impl Publisher {
             Some((*id, Declaration::contribution(&status.attributes)?))
         };
         let all: BTreeMap<_, _> = members(manager).filter_map(contribution).collect();
+        // All members compute the same union, so only one of them submits it.
         let is_author = all.keys().next() == Some(&self.me);
         let digest = xxhash_rust::xxh3::xxh3_64(config.text().as_bytes());
         let sources = (all, self.listed.goal.clone(), digest);
@@ -286,6 +287,7 @@ impl Publisher {
 
     fn merge(&mut self, all: &BTreeMap<NodeId, Contribution>, old: &StoredCib, is_author: bool) {
         self.wanted = None;
+        // A configuration without the mark was written by an operator, and must not be overwritten.
         if old.version().epoch > 0 && old.option(MARK.0) != Some(MARK.1) {
             if self.hold_offs.is_empty() {
                 return;

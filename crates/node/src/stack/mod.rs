@@ -47,7 +47,6 @@ pub mod manager {
 #[derive(Debug)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
 pub struct Stack {
-    /// The configuration in force.
     config: Config,
     /// The entries of the nodes that a reload has removed from the nodelist.
     former: Vec<NodeEntry>,
@@ -408,6 +407,8 @@ impl Stack {
             return self.config.uses_registry_quorum();
         };
         let exclusivity = options.exclusivity();
+        // With options such as `two_node` or a quorum device, a minority may stay quorate, so the
+        // heard nodes alone prove nothing.
         exclusivity.is_plain() && exclusivity.basis(nodes).is_none()
     }
 

@@ -52,6 +52,7 @@ impl Knet {
     /// Reports changed relay routes, and advertises this node's routes to its neighbours, when that
     /// is due.
     pub(super) fn advertise_routes(&mut self, now: Instant) {
+        // With a single peer, there is no third node to relay for.
         if now < self.routes_deadline() || self.hosts.len() < 2 || !self.config.relays {
             return;
         }

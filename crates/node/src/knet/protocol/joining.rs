@@ -55,6 +55,8 @@ impl Joining {
     /// Returns true if the node may be running, but its end of every link is probably still down.
     fn awaits(self, host: &PeerHost, now: Instant) -> bool {
         let (links, waited) = (|| host.links.iter(), now - self.started);
+        // No answer yet. The node may be running libknet that is briefly mute, unless its port is
+        // reported closed.
         if links().all(|link| link.pongs() == 0) {
             return waited < MUTE_TIMES.1 && !links().any(Link::was_refused);
         }
@@ -65,6 +67,8 @@ impl Joining {
                 .saturating_mul(link.timing.pong_count.saturating_add(2));
             link.is_answering(now) && waited < longest
         };
+        // If the node answered the very first ping and the ring still sends us tokens, its end of
+        // the link never went down.
         let missed_restart = self.has_token && links().any(Link::answered_first);
         // A node advertises its routes as soon as its link is up.
         let accepts = host.has_sent || !host.routes.is_empty() || links().any(Link::is_up_at_peer);
@@ -106,6 +110,8 @@ impl Knet {
             return;
         };
         let count = self.hosts.len();
+        // This runs after every input. The search begins at the host that was awaited last time, so
+        // it usually ends at once.
         let mut indices = (joining.awaited..count).chain(0..joining.awaited.min(count));
         if let Some(index) = indices.find(|&index| joining.awaits(&self.hosts[index], now)) {
             joining.awaited = index;

@@ -45,7 +45,6 @@ const TARGET: core::ops::Range<usize> = 9..13;
 /// All links of one node. The documentation of the module `knet` shows its use.
 #[derive(Debug)]
 pub struct Knet {
-    /// The configuration in force.
     config: Config,
     /// The state of each peer.
     hosts: PeerHosts,
@@ -89,6 +88,8 @@ impl Knet {
     pub fn new(now: Instant, config: Config, mut slots: Slots) -> Result<Self, Rejected> {
         config.check().map_err(Rejected::Config)?;
         let mut knet = Self {
+            // Each process starts in a random epoch, so that its predecessor's recorded packets are
+            // refused. Epoch 0 is what libknet sends.
             number: u32::from(slots.random().max(1)) << 16,
             outbox: Outbox::new(config.me, slots),
             hosts: PeerHosts::default(),
@@ -258,6 +259,8 @@ impl Knet {
 
     /// Updates the payload size that fits every path.
     fn update_payload_size(&mut self) {
+        // A broadcast is fragmented and encrypted once for all destinations, so the narrowest path
+        // decides.
         let links = self.hosts.iter().flat_map(|host| &host.links);
         let near = links
             .filter(|link| link.is_up)

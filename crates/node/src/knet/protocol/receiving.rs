@@ -63,6 +63,8 @@ impl Knet {
                 self.adoption.on_answer(now, node, cluster);
             }
             self.check_identity(now, node, &packet.body, &sender_identity)?;
+            // This pong comes from `Knet::dismiss`. It answers no ping, and must not bring a link
+            // up.
             if sender_identity.retired.is_some() {
                 return Ok(());
             }
@@ -140,6 +142,8 @@ impl Knet {
         body: Body<'_>,
         len: usize,
     ) -> Result<(), DropReason> {
+        // Pings and probes name their link, as in libknet. Data belongs to the link on whose socket
+        // it has arrived.
         let (number, is_data) = match body {
             Body::Data(_) | Body::Routes(_) | Body::RelayedData(_) | Body::RelayedPing(_) => {
                 (link, true)
@@ -148,6 +152,8 @@ impl Knet {
             Body::Probe(probe) | Body::Reply(probe) => (probe.link, false),
         };
         let host = &mut self.hosts[index];
+        // As in libknet, `block_unlisted_ips: no` only lifts the address check for pings and
+        // probes. Their answers still go to the configured address.
         let is_checked = is_data || self.config.block_unlisted;
         let path = if is_checked {
             host.link_to(number, from)
@@ -184,9 +190,14 @@ impl Knet {
             Body::Ping(ping) => {
                 received.ping.add(len);
                 self.outbox.pong(path, ping, self.number);
+                // A ping never brings a link up, but it shows that the node is there, so our own
+                // next ping may be due sooner.
                 if !path.is_up {
                     self.wake = now;
                 }
+                // libknet's pings are the only sign of its restart, so they reach the duplicate
+                // filter. A ping may be a replay, so for a ringwright node it only prompts a ping
+                // of our own.
                 if !host.numbers.is_checked() {
                     host.inbox.ping(ping);
                 } else if host.numbers.is_surprising_seq(ping.seq) {
@@ -358,10 +369,13 @@ impl Knet {
         link.discard_refusals(now, sent);
         if !link.is_up {
             self.wake = now;
+            // The path may have changed while the link was down, so its MTU is measured again.
             if link.pongs() == 1 {
                 link.path = Discovery::new(now);
             }
         }
+        // The usual number of pongs guards against a flapping link. If the link has worked recently
+        // and no other path answers, one pong is enough, since there is nothing better to use.
         if link.is_ready() || is_needed && link.is_expected_back(now) && link.pongs() > 0 {
             if self.joining.is_none() {
                 self.bring_up(now, index, ping.link);

@@ -96,6 +96,7 @@ impl Knet {
                 Reach::Relayed(_) if !host.numbers.is_checked() => host.inbox.reset(),
                 Reach::Relayed(_) | Reach::Direct => {}
             }
+            // A relay route is reported later, by `advertise_routes`, once it has lasted.
             if !matches!(reach, Reach::Relayed(_)) {
                 report_reachability(&mut self.outbox, host);
             }
@@ -143,6 +144,7 @@ impl Knet {
             // If a longer route could win, two members would choose each other and withdraw their
             // routes in turn, without end.
             let cost = (route.hops, host.is_suspect(now));
+            // No route can be better, and hosts are in the order of their ids, which breaks ties.
             if cost == (1, false) {
                 return Some((host.id, route));
             }
@@ -285,6 +287,8 @@ impl Knet {
                 .relay_route
                 .is_some_and(|(next, route)| next != from && route.hops == 1);
         let next = if host.is_direct() && !avoids_link {
+            // Only a ringwright node advertises routes, so only such a node understands a relayed
+            // packet.
             Some((to, !host.routes.is_empty()))
         } else {
             host.relay_route.map(|(next, _)| (next, true))

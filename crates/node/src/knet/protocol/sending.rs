@@ -36,6 +36,8 @@ impl Knet {
                 index..index + 1
             }
         };
+        // As in libknet, a message without a reachable destination is dropped silently and uses up
+        // no number. The ring repeats what matters.
         if !hosts.clone().any(|index| self.hosts[index].is_reachable()) {
             self.outbox.stats.unsent += 1;
             return Ok(());
@@ -115,6 +117,7 @@ impl Knet {
 /// Returns an index below `len` that changes with each `turn`. Steps of the golden ratio spread the
 /// indices evenly.
 fn rotating_index(turn: u16, len: usize) -> usize {
+    // 40,503 is 2¹⁶ divided by the golden ratio.
     (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
 

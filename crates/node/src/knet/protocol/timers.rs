@@ -117,6 +117,7 @@ impl Knet {
             has_link |= !other.is_suspect(now);
         }
         let has_path = has_link || self.uses_relay(now, index);
+        // The datagrams in flight are resent only once for each silence, and not at every ping.
         if has_path && !core::mem::replace(&mut self.hosts[index].links[place].is_resent, true) {
             self.resend(now, index, number);
         }
@@ -135,6 +136,8 @@ impl Knet {
             .path
             .poll(now, link.last_answered_ping(), wait, intervals)
         {
+            // If the ping is answered and the probe isn't, the probe was too long. If neither is
+            // answered, the path is down.
             if link.path.is_repeating() {
                 self.outbox.ping(now, link, seq, true);
             }

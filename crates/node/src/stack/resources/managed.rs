@@ -200,6 +200,8 @@ impl ResourceManager for ManagerState {
     }
 
     fn feed_ring(&mut self, now: Instant, engine: &mut Engine) -> bool {
+        // `|` doesn't short-circuit. The needs go first, so that all members are patient before a
+        // message starts a service.
         self.announce_needs(now, engine) | self.send_messages(now, engine)
     }
 
