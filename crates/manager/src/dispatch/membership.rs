@@ -173,6 +173,7 @@ impl Manager {
         if !quorate {
             self.resources().give_up_suspended();
         }
+        // A manager that is already quorate stays so. Only the gain of quorum waits for newcomers.
         let is_quorate =
             quorate && self.cx.ring.quorate || self.cx.ring.newcomers.on_quorum(quorate);
         self.cx.set_quorate(&mut self.out, is_quorate);
@@ -263,6 +264,8 @@ impl Manager {
             } => {
                 let ours = |process: &group::Process| process.pid == PID;
                 let members: Vec<_> = members.iter().filter(|p| ours(p)).map(|p| p.node).collect();
+                // Only a manager's joining or leaving starts a new membership. Other processes in
+                // the group don't take part.
                 if joined.iter().chain(left).any(|(process, _)| ours(process)) {
                     let left = left.iter().filter(|(process, _)| ours(process));
                     let left: Vec<_> = left.map(|(p, reason)| (p.node, *reason)).collect();
@@ -326,6 +329,8 @@ impl Manager {
             return;
         };
         let joined = self.cx.ring.joined.iter();
+        // A node that has joined the ring without a manager may come from a quorate ring whose
+        // holders no member knows.
         let blind = joined
             .clone()
             .filter(|node| !view.members.contains(node))

@@ -55,6 +55,8 @@ impl Manager {
         [
             self.local
                 .poll_timeout()
+                // A recurring operation that is running has the largest possible due time, which is
+                // no deadline.
                 .filter(|at| at.as_nanos() < u64::MAX),
             self.leases.poll_timeout(self.cx.now, lease),
             self.lease_acks.poll_timeout(&self.cx, &self.leases, lease),

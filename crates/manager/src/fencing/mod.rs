@@ -596,19 +596,21 @@ impl Fencer<'_> {
         }
     }
 
-    /// Handles a membership change. Fencings whose devices have begun to act complete, and the
-    /// other members wait for them. All other fencings are dropped, and planned again if they are
-    /// still needed.
+    /// Handles a membership change.
     pub(crate) fn on_members(&mut self) {
         self.spare_returned();
 
         self.fencing.notes.failures.clear();
         self.fencing.retry_at = None;
 
+        // Fencings whose devices have begun to act complete, and the other members wait for them.
+        // All other fencings are dropped, and planned again if they are still needed.
         self.fencing.own.retain(|_, fence| {
             fence.step = None;
             fence.reported_off.clear();
             match &mut fence.state {
+                // The report may have been lost with the old membership, so a success is reported
+                // again.
                 FenceState::Over { result, reported } => {
                     *reported = false;
                     result.is_ok()

@@ -93,6 +93,8 @@ impl FenceRecorder<'_> {
         self.shared.supplies_off.remove(&target);
         let attempts = self.fencing.notes.failures.remove(&target);
         match result {
+            // An operator has confirmed meanwhile that the node is off, which outranks a device's
+            // failure.
             Err(_) if self.shared.is_fenced(target) => None,
             // The node was rebooted and has already rejoined, so it is not off.
             Ok(()) if self.cx.members().contains(&target) => {

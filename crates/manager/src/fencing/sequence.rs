@@ -233,15 +233,16 @@ impl FenceSequence {
         }
     }
 
-    /// Counts a failed attempt. Returns true if the same device is to be asked again. As in
-    /// Pacemaker, a device is tried twice, unless a parameter such as `pcmk_reboot_retries` says
-    /// otherwise, and only if about a third of its timeout is left.
+    /// Counts a failed attempt. Returns true if the same device is to be asked again.
     fn should_retry(&mut self, outcome: &Outcome) -> bool {
         self.tries += 1;
         self.spent += outcome.took;
         let retries = format!("pcmk_{}_retries", self.device_operation());
         let device = self.current();
         let most = device.and_then(|device| device.parameters.get(&retries)?.parse().ok());
+        // As in Pacemaker, a device is tried twice, unless a parameter such as
+        // `pcmk_reboot_retries` says otherwise, and only if about a third of its timeout is left.
+        // Once the target is back, only the restoring of power is retried.
         self.tries < most.unwrap_or(TRIES)
             && (!self.is_back || self.phase == Phase::Restore)
             && outcome.execution == Execution::Done
@@ -316,6 +317,7 @@ impl FenceSequence {
         }
         self.device += 1;
         if self.device < self.level_devices().len() {
+            // The target came back while this device was acting, so the remaining supplies stay on.
             if self.is_back {
                 self.restore_power();
             } else {

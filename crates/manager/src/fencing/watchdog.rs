@@ -81,16 +81,15 @@ impl Watchdog {
 
     /// Returns the reset delay that `stonith-watchdog-timeout` sets, raised to the minimum that
     /// this node's timers need.
-    ///
-    /// The ring must be able to lose two nodes in a row before the feeding ends. And if the process
-    /// stalls between checking the time and feeding, the last feeding may be a whole watchdog
-    /// timeout late.
     fn configured_reset_delay(
         &self,
         shared: &SharedState,
         corosync_detection_time: Duration,
     ) -> Option<Duration> {
         let timeout = self.timeout.unwrap_or_default();
+        // The ring must be able to lose two nodes in a row before the feeding ends. And if the
+        // process stalls between checking the time and feeding, the last feeding may be a whole
+        // watchdog timeout late.
         let least = Duration::from_secs(((corosync_detection_time + timeout) * 2).as_secs() + 1);
         Some(options::watchdog_timeout(&shared.config)?.max(least))
     }
@@ -124,6 +123,8 @@ impl Watchdog {
         if is_resetting {
             return Some(Instant::ZERO);
         }
+        // The reset follows the last feeding by one watchdog timeout, and a stalled process may
+        // make that feeding another timeout late.
         let lease = kept?.saturating_sub(timeout? * 2);
         let last = leases.last_quorum().max(since);
         Some(last.map_or(Instant::ZERO, |at| at + lease))

@@ -170,6 +170,8 @@ impl LeaseAcks {
             return self.on_ack(leases, from, number);
         }
         if self.is_majority_required() && may_acknowledge(from) {
+            // The acknowledgement is recorded before it is sent. Whoever takes over from this
+            // holder must count its wait from now.
             peer_leases.on_acknowledged(cx.now, from);
             let answer = Datagram {
                 is_answer: true,
@@ -193,6 +195,7 @@ impl LeaseAcks {
         let Some(index) = requests.position(|request| request.number == number) else {
             return false;
         };
+        // This request has already extended the leases, and further answers add nothing.
         if self.is_majority(&self.requests[index].acked_by) {
             return false;
         }
@@ -200,6 +203,9 @@ impl LeaseAcks {
         let request = &self.requests[index];
         let is_complete = self.is_majority(&request.acked_by);
         if is_complete {
+            // The evidence is dated at the request, not at the answer. The answer may have waited
+            // in a queue for any length of time, but its sender can't have left before it was
+            // asked.
             leases.on_majority_seen(request.sent_at);
         }
         is_complete

@@ -206,6 +206,8 @@ impl Leases {
     ) -> Option<(Instant, Instant)> {
         let (alive, (of, since)) = (self.evidence_of(ring)?, self.lease_evidence?);
         let until = since + self.limited(lease);
+        // The lease must rest on evidence from this ring, and must have enough time left that the
+        // start doesn't end in an immediate expiry.
         let may_begin = of == ring && Some(alive) >= after && until > now + self.reserve(lease);
         may_begin.then_some((since, until))
     }
@@ -355,6 +357,8 @@ impl Leases {
 
     /// Removes and returns the resources whose lease has expired.
     pub(crate) fn take_expired(&mut self, now: Instant) -> Vec<String> {
+        // While a start runs, only the executor knows whether the resource is here, so the start's
+        // outcome decides.
         let is_over =
             |held: &HeldLease| !held.starting && held.until.is_some_and(|until| until <= now);
         let over = self.held.iter().filter(|(_, held)| is_over(held));

@@ -358,6 +358,8 @@ impl PeerLeases {
             };
             other.is_known = true;
             let reported = PastTime::ago(now, absence.silent_for);
+            // Both times are upper bounds for the node's last evidence, so the earlier time is
+            // valid too.
             other.no_evidence_after = other.no_evidence_after.min(reported);
             other.announced = other
                 .announced
@@ -383,6 +385,9 @@ impl PeerLeases {
     fn expiry_of(&self, node: NodeId, longest: Duration) -> Instant {
         let other = self.nodes.get(&node).copied().unwrap_or_default();
         let wait = match other.announced {
+            // A node's own announcement is the best bound. Without it, the wait covers the longest
+            // lease in the shared state. A node that no member has seen may also be using the
+            // default that follows from the timers.
             Some(announced) => wait_of(announced.longest),
             None if other.is_known => wait_of(longest),
             None => wait_of(longest).max(self.unknown_node_wait),
@@ -404,6 +409,8 @@ impl PeerLeases {
         let suspects = self.nodes.values().filter_map(|node| node.suspected_until);
         let suspected = suspects.max();
         let suspected = suspected.map(|until| until + wait_of(longest).max(self.unknown_node_wait));
+        // Even where the shared state names the holders, a suspected node may have taken the
+        // resource on a ring that this state knows nothing about.
         if let Some(holders) = holders {
             return holders.iter().map(free).max().max(suspected);
         }

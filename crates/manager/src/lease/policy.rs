@@ -375,6 +375,8 @@ impl LeasePolicyHandler<'_> {
             None if kernel_complies && self.has_no_leftovers() => Some(needed),
             length => length,
         };
+        // The limit never falls, because the members rely on it whenever they don't know this
+        // node's length.
         let limit = stated
             .limit
             .max(rounded_up(self.lease_policy.lengths.limit));
@@ -389,6 +391,8 @@ impl LeasePolicyHandler<'_> {
             return;
         }
         let policy = &mut *self.lease_policy;
+        // Stricter parts of the policy apply at once. Looser parts wait until all members have
+        // received them; see `on_evidence`.
         policy.may_hold &= holds;
         policy
             .allowed_unleased

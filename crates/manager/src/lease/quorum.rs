@@ -246,6 +246,8 @@ impl LeaseQuorum {
                 let polled = self.vote.evidence(times, self.options.split.is_none())?;
                 Some((polled.min(visited), Some(longest_lease(times))))
             }
+            // The ring is quorate but not exclusive, so another side may have the resources. Its
+            // token is no evidence for leases.
             None => {
                 self.may_miss_holders = true;
                 None

@@ -103,6 +103,8 @@ impl LeaseDurations {
             u32::try_from(slow.as_nanos() / (TIMER_ERROR_MAX * 4).as_nanos()).unwrap_or(u32::MAX);
         let more = match steps {
             0 => Duration::ZERO,
+            // The extension is rounded up to a power of two, so that a fluctuating delay rarely
+            // changes it.
             _ => TIMER_ERROR_MAX * 4 * (2 << steps.ilog2().min(16)),
         };
         (length + more).min(self.limit)

@@ -16,6 +16,8 @@ pub(crate) fn delay(action: &Action, unix: u64) -> Duration {
     let until_next = || {
         let ahead = i128::from(number("interval-origin")?) - i128::from(unix);
         let interval = i128::try_from(action.interval.as_millis()).ok()?;
+        // `interval-origin` may lie in the past or in the future. The Euclidean remainder gives the
+        // time until the next multiple of the interval either way.
         (ahead * 1000).checked_rem_euclid(interval)
     };
     let millis = number("start-delay").map(i128::from).or_else(until_next);

@@ -34,8 +34,7 @@ const AGENT_STARTUP: Duration = Duration::from_secs(1);
 /// take.
 const RUNNING_MAX: usize = 64;
 
-/// If a deadline is found to have passed this long ago, this process must have been paused. The
-/// executor's answer may then still be queued, so the wait starts again.
+/// If a deadline is found to have passed this long ago, this process must have been paused.
 const PAUSE_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// An action that is queued or running on this node.
@@ -394,6 +393,8 @@ impl JobQueue {
             let resource = &job.action.resource;
             let busy = self.running.values().map(|running| &running.job);
             let mut before = busy.chain(&left);
+            // The jobs of one resource run in order. A job that is held back also holds back the
+            // later jobs of its resource.
             if before.any(|other| other.action.resource == *resource) {
                 left.push_back(job);
                 continue;
@@ -436,6 +437,8 @@ impl JobQueue {
             };
             let running = self.running.values().map(|running| &running.job);
             let mut others = running.chain(&self.waiting);
+            // A monitor beside a start or a stop of the same resource could report a failure that
+            // is none.
             if others.any(|other| other.action.resource == job.action.resource) {
                 self.due.push_back(job);
             } else {
@@ -546,6 +549,8 @@ impl JobQueue {
     /// Ends and returns actions that the executor should have answered by now.
     pub(crate) fn take_overdue(&mut self, now: Instant) -> Vec<EndedJob> {
         for running in self.running.values_mut() {
+            // This process was paused, and the executor's answer may still be queued. So the wait
+            // starts again.
             if running.deadline + PAUSE_THRESHOLD <= now {
                 running.deadline = now + ANSWER_GRACE;
             }

@@ -78,8 +78,7 @@ impl ChangeHandler<'_> {
             .insert(id, PendingChange { change, progress });
     }
 
-    /// Returns the reason to refuse a change without sending it. Problems that the current
-    /// configuration already has don't prevent other changes.
+    /// Returns the reason to refuse a change without sending it.
     fn check(&self, change: &Change) -> Option<ChangeError> {
         let text = match change {
             Change::Replace { text, .. } => text,
@@ -100,6 +99,7 @@ impl ChangeHandler<'_> {
             Err(diagnostic) => Some(ChangeError::Malformed(diagnostic)),
             Ok(config) => {
                 let mut reasons = self.refusals(&config);
+                // Problems that the current configuration already has don't prevent other changes.
                 if !reasons.is_empty() {
                     let before = self.refusals(&self.shared.config);
                     reasons.retain(|reason| !before.contains(reason));

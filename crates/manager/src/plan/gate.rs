@@ -243,6 +243,7 @@ impl WaitHandler<'_> {
     /// `holders`, or all if it is empty.
     fn revoke(&mut self, holders: &BTreeSet<NodeId>, until: Instant) {
         for node in self.peer_leases.not_yet_revoked(holders) {
+            // Without the node's current nonce, its leases can only be waited out.
             let Some(nonce) = self.revocation_nonces.of(node) else {
                 continue;
             };

@@ -196,7 +196,6 @@ struct Planner<'a> {
     cib: &'a Cib,
     /// Resources that can't be run and are left as they are.
     unrunnable: BTreeMap<String, String>,
-    /// The plan so far.
     planned: PlanResult,
     /// True if the plan already fences an online node.
     fences_online_node: bool,

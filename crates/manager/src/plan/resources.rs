@@ -398,12 +398,11 @@ impl ResourceHandler<'_> {
 
     /// Runs the start of a resource that is already here again, so that it gets a lease from this
     /// process, or loses its lease.
-    ///
-    /// This start isn't planned, so it only happens while all members know that the resource is
-    /// here. If the resource was cleaned up or found stopped, another node may be about to start
-    /// it.
     pub(crate) fn start_in_place(&mut self, resource: &str) {
         self.leases.release(resource);
+        // This start isn't planned, so it only happens while all members know that the resource is
+        // here. If the resource was cleaned up or found stopped, another node may be about to start
+        // it.
         let Some(history) = self.history_if_held(resource) else {
             return;
         };
@@ -421,12 +420,11 @@ impl ResourceHandler<'_> {
     }
 
     /// Drops the jobs that haven't started, and returns their transition steps.
-    ///
-    /// No plan would repeat a dropped start in place, because all members believe that the resource
-    /// runs here. So such a resource is marked as found by a probe, and the next renewal starts it
-    /// again.
     pub(crate) fn drop_waiting(&mut self) -> Vec<(u32, u32)> {
         let dropped = self.local.drop_waiting();
+        // No plan would repeat a dropped start in place, because all members believe that the
+        // resource runs here. So such a resource is marked as found by a probe, and the next
+        // renewal starts it again.
         for job in dropped.iter().filter(|job| job.step.is_none()) {
             let resource = &job.action.resource;
             // A start that only adds a lease to a running resource is queued again anyway.

@@ -268,6 +268,8 @@ impl TransitionHandler<'_> {
 /// Returns how long a step may take before it is declared overdue.
 fn time_limit(shared: &SharedState, step: &Step) -> Duration {
     let own = match &step.work {
+        // A step may legitimately wait before its agent runs: for the pause after failures, for its
+        // `start-delay`, and for the leases of other nodes.
         Work::Agent { action, .. } => action.timeout + PAUSE_MAX + delay(action, shared.now),
         Work::Fence { plan, .. } => plan.time_limit(),
         _ => Duration::ZERO,

@@ -135,6 +135,8 @@ impl View {
     /// Picks the member with the newest state. Returns that member, and true if all members have
     /// its state already.
     pub(crate) fn choose_state_source(&mut self) -> Option<(NodeId, bool)> {
+        // The cluster id comes first. Terms and versions of different clusters can't be compared,
+        // so the winning cluster's state is taken even if another cluster's numbers are higher.
         let history = winning_cluster_id(&self.hellos);
         let rank = |hello: &Hello| (hello.cluster_id == history, rank(hello));
         let newest = self.hellos.values().map(rank).max();
@@ -184,6 +186,8 @@ impl View {
                 }
             }
             shared.nodes.insert(*node, status);
+            // The agreed time comes from one member's clock, so that all members make the same
+            // plan. It never goes back.
             if dc == Some(*node) {
                 shared.now = shared.now.max(hello.now);
             }
