@@ -1,6 +1,6 @@
 //! Typed ids, and the vectors that they index.
 //!
-//! Nodes, resources, actions and colocations refer to each other in cycles, so the scheduler keeps
+//! Nodes, resources and actions refer to each other in cycles, so the scheduler keeps
 //! each kind in an [`Arena`] and links them by id. Separate id types prevent mixing them up.
 
 use alloc::vec::Vec;
@@ -36,23 +36,17 @@ id!(
 );
 id!(
     /// Identifies a resource, or an instance of a clone, within one run of the scheduler.
-    RscId
+    ResourceId
 );
 id!(
     /// Identifies an action within one run of the scheduler.
     ActionId
 );
-id!(
-    /// Identifies a colocation within one run of the scheduler.
-    ColocationId
-);
 
 /// A vector of `T` that only grows, and is indexed by ids of type `I`.
 #[derive(Clone, Debug)]
 pub(crate) struct Arena<I, T> {
-    /// The values, in the order in which they were added.
     values: Vec<T>,
-    /// Ties the arena to its id type.
     id: PhantomData<I>,
 }
 
@@ -71,12 +65,25 @@ impl<I: Id, T> Arena<I, T> {
         I::new(self.values.len() - 1)
     }
 
+    pub(crate) fn values(&self) -> core::slice::Iter<'_, T> {
+        self.values.iter()
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.values.len()
     }
 
     pub(crate) fn ids(&self) -> impl DoubleEndedIterator<Item = I> + use<I, T> {
         (0..self.values.len()).map(I::new)
+    }
+}
+
+impl<I, T> FromIterator<T> for Arena<I, T> {
+    fn from_iter<Values: IntoIterator<Item = T>>(values: Values) -> Self {
+        Self {
+            values: values.into_iter().collect(),
+            id: PhantomData,
+        }
     }
 }
 

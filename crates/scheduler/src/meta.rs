@@ -5,9 +5,9 @@ use alloc::collections::BTreeMap;
 
 use crate::cib::primitive::base_id;
 use crate::cib::{Cib, Text};
-use crate::placement::Options;
+use crate::options::Options;
 use crate::rule::Values;
-use crate::state::WorkingSet;
+use crate::state::{self, State};
 
 /// How the date expressions in rules are decided.
 #[derive(Clone, Copy, Debug)]
@@ -31,12 +31,10 @@ impl MetaAttributes {
             Dates::At(now) => (now, None),
             Dates::All(result) => (0, Some(result)),
         };
-        let mut cluster = WorkingSet::empty(cib, Options::default().rules(cib), now, false);
-        cluster.date_result = date_result;
-        cluster.read_configuration();
+        let State { cluster, .. } = state::read_configuration(cib, &at(now), date_result);
         let mut all = BTreeMap::new();
-        for id in cluster.rscs.ids() {
-            let resource = &cluster.rscs[id];
+        // The instances of a clone have the same attributes, so the first stands for all.
+        for resource in cluster.resources.values() {
             all.entry(Text::from(base_id(&resource.id)))
                 .or_insert_with(|| resource.meta.clone());
         }
@@ -59,10 +57,21 @@ impl MetaAttributes {
 /// one more, unless its priority is 0. `now` is in seconds since 1970. Source: Pacemaker 2.1.5.
 #[must_use]
 pub fn node_priorities(cib: &Cib, now: i64) -> BTreeMap<Text, i64> {
-    let cluster = WorkingSet::new(cib, Options::default().rules(cib), now, false);
-    let nodes = cluster.nodes.ids().map(|id| &cluster.nodes[id]);
-    let nodes = nodes.filter(|node| !node.is_remote());
-    nodes
-        .map(|node| (node.uname.clone(), node.priority))
+    let State {
+        cluster, status, ..
+    } = state::read_unchecked(cib, &at(now));
+    let members = cluster
+        .nodes
+        .ids()
+        .filter(|node| !cluster[*node].is_remote());
+    members
+        .map(|node| (cluster[node].name.clone(), status[node].priority))
         .collect()
+}
+
+fn at(now: i64) -> Options {
+    Options {
+        now: Some(now),
+        ..Options::default()
+    }
 }

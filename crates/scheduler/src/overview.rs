@@ -7,10 +7,11 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::arena::RscId;
+use crate::arena::ResourceId;
 use crate::cib::{Cib, Text};
-use crate::placement::{Options, UnsupportedFeatures};
-use crate::state::{Kind, NodeKind, Role, WorkingSet};
+use crate::error::UnsupportedFeatures;
+use crate::options::Options;
+use crate::state::{self, Cluster, NodeKind, Replica, ResourceKind, Role, State, Status};
 
 /// Nodes and resources of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -56,19 +57,6 @@ pub struct NodeOverview {
     pub is_dc: bool,
 }
 
-/// The kind of a resource.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ResourceKind {
-    /// A resource with a single agent.
-    Primitive,
-    /// Primitives that run together, in order.
-    Group,
-    /// Instances of a primitive or group.
-    Clone,
-    /// A containerized service.
-    Bundle,
-}
-
 /// A resource or instance, and its state.
 #[expect(
     clippy::struct_excessive_bools,
@@ -110,104 +98,135 @@ pub struct ResourceOverview {
     pub children: Vec<ResourceOverview>,
 }
 
+/// A resource that is currently running, with its node.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Active {
+    /// The resource, including the instance number; for a replica, the bundle.
+    pub resource: Text,
+    /// The number of a bundle's replica.
+    pub instance: Option<u32>,
+    /// The role.
+    pub role: Role,
+    /// The node.
+    pub node: Text,
+}
+
 /// Returns the nodes and resources according to the status section.
 ///
 /// # Errors
-/// Same as [`crate::place`].
+/// Fails if the configuration uses unsupported features, which are listed.
 pub fn overview(cib: &Cib, options: &Options) -> Result<Overview, UnsupportedFeatures> {
-    let cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), false);
-    if !cluster.unsupported.is_empty() {
-        return Err(UnsupportedFeatures {
-            features: cluster.unsupported,
-        });
-    }
-    Ok(cluster.overview())
+    let State {
+        cluster, status, ..
+    } = state::read(cib, options)?;
+    let nodes = cluster
+        .sorted_nodes
+        .iter()
+        .map(|id| (&cluster[*id], &status[*id]));
+    let nodes = nodes.filter(|(node, _)| node.kind != NodeKind::Ping);
+    let nodes = nodes.map(|(node, status)| NodeOverview {
+        name: node.name.clone(),
+        id: node.id.clone(),
+        remote: node.is_remote(),
+        online: status.online,
+        unclean: status.unclean,
+        standby: status.standby,
+        standby_by_failure: status.standby_after_failure,
+        pending: status.pending,
+        shutting_down: status.shutdown,
+        maintenance: status.maintenance,
+        is_dc: node.is_dc,
+    });
+    let resources = cluster.top_level.iter();
+    Ok(Overview {
+        lacks_fencing: cluster.lacks_fencing(),
+        nodes: nodes.collect(),
+        resources: resources
+            .map(|id| resource_overview(&cluster, &status, *id))
+            .collect(),
+    })
 }
 
-impl WorkingSet<'_> {
-    fn overview(&self) -> Overview {
-        let nodes = self.node_order.iter().map(|id| &self.nodes[*id]);
-        let nodes = nodes.filter(|n| n.kind != NodeKind::Ping);
-        Overview {
-            lacks_fencing: self.config.stonith && !self.have_fence_device,
-            nodes: nodes
-                .map(|n| NodeOverview {
-                    name: n.uname.clone(),
-                    id: n.id.clone(),
-                    remote: n.is_remote(),
-                    online: n.online,
-                    unclean: n.unclean,
-                    standby: n.standby,
-                    standby_by_failure: n.standby_after_failure,
-                    pending: n.pending,
-                    shutting_down: n.shutdown,
-                    maintenance: n.maintenance,
-                    is_dc: n.is_dc,
-                })
-                .collect(),
-            resources: self
-                .top
-                .iter()
-                .map(|id| self.resource_overview(*id))
-                .collect(),
-        }
+fn resource_overview(cluster: &Cluster<'_>, all: &Status, id: ResourceId) -> ResourceOverview {
+    let (config, status) = (&cluster[id], &all[id]);
+    // A bundle is shown replica by replica, without the clone that is generated inside it.
+    let children: Vec<ResourceId> = if config.is_bundle() {
+        config.replicas().iter().flat_map(Replica::parts).collect()
+    } else {
+        config.children.clone()
+    };
+    let target_role = config.meta("target-role").and_then(Role::parse);
+    ResourceOverview {
+        id: config.id.clone(),
+        kind: config.kind(),
+        agent: config.agent().map(|agent| match &agent.provider {
+            Some(provider) => format!("{}:{provider}:{}", agent.class, agent.kind),
+            None => format!("{}:{}", agent.class, agent.kind),
+        }),
+        role: status.role,
+        nodes: status
+            .running_on
+            .iter()
+            .map(|node| cluster[*node].name.clone())
+            .collect(),
+        failed: status.failed,
+        failure_ignored: status.failure_ignored,
+        blocked: status.blocked,
+        unmanaged: !status.managed,
+        maintenance: status.maintenance,
+        orphan: config.orphan,
+        disabled: target_role == Some(Role::Stopped),
+        unique: config.unique,
+        promotable: config.is_promotable(),
+        pending: status.pending_task.clone(),
+        children: children
+            .into_iter()
+            .map(|child| resource_overview(cluster, all, child))
+            .collect(),
     }
+}
 
-    fn resource_overview(&self, id: RscId) -> ResourceOverview {
-        let r = &self.rscs[id];
-        let children: Vec<RscId> = if r.kind == Kind::Bundle {
-            let parts = r.replicas.iter().flat_map(|replica| {
-                [
-                    replica.ip,
-                    Some(replica.container),
-                    replica.remote,
-                    replica.child,
-                ]
-            });
-            parts.flatten().collect()
-        } else {
-            r.children.clone()
-        };
-        let (kind, agent) = match r.kind {
-            Kind::Primitive => (ResourceKind::Primitive, Some(self.agent_of(id))),
-            Kind::Group => (ResourceKind::Group, None),
-            Kind::Clone => (ResourceKind::Clone, None),
-            Kind::Bundle => (ResourceKind::Bundle, None),
-        };
-        ResourceOverview {
-            id: r.id.clone(),
-            kind,
-            agent,
-            role: r.role,
-            nodes: r
-                .running_on
-                .iter()
-                .map(|n| self.nodes[*n].uname.clone())
-                .collect(),
-            failed: r.failed,
-            failure_ignored: r.failure_ignored,
-            blocked: r.blocked,
-            unmanaged: !r.managed,
-            maintenance: r.maintenance,
-            orphan: r.orphan,
-            disabled: r
-                .meta("target-role")
-                .is_some_and(|role| role.eq_ignore_ascii_case("Stopped")),
-            unique: r.unique,
-            promotable: r.promotable,
-            pending: r.pending_task.clone(),
-            children: children
-                .into_iter()
-                .map(|child| self.resource_overview(child))
-                .collect(),
-        }
-    }
+/// Returns where resources are active according to the status section.
+///
+/// # Errors
+/// Fails if the configuration uses unsupported features, which are listed.
+pub fn active(cib: &Cib, options: &Options) -> Result<Vec<Active>, UnsupportedFeatures> {
+    let State {
+        cluster, status, ..
+    } = state::read(cib, options)?;
+    Ok(active_resources(&cluster, &status))
+}
 
-    fn agent_of(&self, id: RscId) -> String {
-        let r = &self.rscs[id];
-        match &r.provider {
-            Some(provider) => format!("{}:{provider}:{}", r.class, r.agent),
-            None => format!("{}:{}", r.class, r.agent),
+pub(crate) fn active_resources(cluster: &Cluster<'_>, status: &Status) -> Vec<Active> {
+    let mut found = Vec::new();
+    // `named` gives the name, `hosted` the nodes, and `with_role` the role.
+    let mut add = |named: ResourceId, instance, hosted: ResourceId, with_role: ResourceId| {
+        let role = match status[with_role].role {
+            Role::Promoted => Role::Promoted,
+            _ if cluster.in_promotable(with_role) => Role::Unpromoted,
+            _ => Role::Started,
+        };
+        found.extend(status[hosted].running_on.iter().map(|node| Active {
+            resource: cluster[named].id.clone(),
+            instance,
+            role,
+            node: cluster[*node].name.clone(),
+        }));
+    };
+    // A group or clone whose only active parts are blocked on lost nodes has no nodes of its own,
+    // and is listed as stopped.
+    for &top in cluster
+        .top_level
+        .iter()
+        .filter(|top| status[**top].is_running())
+    {
+        if !cluster[top].is_bundle() {
+            cluster.visit_primitives(top, &mut |id| add(id, None, id, id));
+        }
+        for replica in cluster[top].replicas() {
+            let with_role = replica.inner.unwrap_or(replica.container);
+            add(top, Some(replica.number), replica.container, with_role);
         }
     }
+    found
 }

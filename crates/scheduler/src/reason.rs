@@ -10,6 +10,20 @@ use core::fmt;
 use crate::cib::score::text;
 use crate::cib::{Score, Text};
 
+/// A resource's score on a node, at one stage of the assignment.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScoreEntry {
+    /// The stage, under the name that `crm_simulate --show-scores` prints, such as
+    /// `pcmk__primitive_assign`.
+    pub step: &'static str,
+    /// The resource.
+    pub resource: Text,
+    /// The node.
+    pub node: Text,
+    /// The score.
+    pub score: Score,
+}
+
 /// One change to a resource's score on a node.
 ///
 /// Applied in order, the changes for a resource and node yield the final score. The initial score
@@ -152,7 +166,7 @@ impl Reason {
     /// Formats the change for display: a signed difference such as `+100`, the new score such as
     /// `=5` if the old one was infinite, `+INFINITY`, `-INFINITY`, or `excluded`.
     pub fn amount(&self) -> String {
-        let finite = |s: Score| s.abs() < crate::cib::INFINITY;
+        let finite = |score: Score| score.abs() < crate::cib::INFINITY;
         match (self.before, self.after) {
             (_, None) => "excluded".to_string(),
             (before, Some(after)) if finite(after) && before.is_none_or(finite) => {

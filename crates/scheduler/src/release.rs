@@ -28,7 +28,7 @@ impl Release {
         let coordinator = options.find_map(|set| set.get("dc-version"));
         let mut pairs = cib.crm_config.iter().flat_map(|set| &set.pairs);
         let has_new_name = pairs.any(|pair| pair.get("name").and_then(old_name).is_some());
-        let is_old = coordinator.is_some_and(|it| it.starts_with(['1', '2']));
+        let is_old = coordinator.is_some_and(|version| version.starts_with(['1', '2']));
         let newer = if schema >= [4, 0, 0] || has_new_name && !is_old {
             true
         } else if let Some(coordinator) = coordinator {

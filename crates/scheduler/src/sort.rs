@@ -15,18 +15,17 @@ pub(crate) fn merge_sort<T: Copy>(list: &mut Vec<T>, compare: &mut impl FnMut(T,
     merge_sort(list, compare);
     merge_sort(&mut second, compare);
     let first = core::mem::take(list);
-    let (mut a, mut b) = (first.into_iter().peekable(), second.into_iter().peekable());
-    while let (Some(&x), Some(&y)) = (a.peek(), b.peek()) {
-        if compare(x, y) == Ordering::Greater {
-            list.push(y);
-            b.next();
+    let (mut first, mut second) = (first.into_iter().peekable(), second.into_iter().peekable());
+    while let (Some(&earlier), Some(&later)) = (first.peek(), second.peek()) {
+        // Among equals the earlier item goes first, which makes the sort stable.
+        let source = if compare(earlier, later).is_gt() {
+            &mut second
         } else {
-            list.push(x);
-            a.next();
-        }
+            &mut first
+        };
+        list.extend(source.next());
     }
-    list.extend(a);
-    list.extend(b);
+    list.extend(first.chain(second));
 }
 
 #[cfg(test)]

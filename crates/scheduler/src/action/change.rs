@@ -7,198 +7,237 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::arena::{ActionId, NodeId, RscId};
-use crate::cib::{HistoryEntry, HistoryResource, Text};
-use crate::state::{Endpoint, OrderFlags, ParamChange, WorkingSet, active_entries};
+use super::recurring::cancellation;
+use crate::arena::{NodeId, ResourceId};
+use crate::assign::Assignment;
+use crate::cib::{HistoryEntry, Text};
+use crate::state::{
+    ActionBuilder, Cluster, Failures, History, Invocation, OrderFlags, ParamChange, Status, Task,
+    active_entries,
+};
 
-impl WorkingSet<'_> {
-    /// Compares the history of every resource on every usable node with the current configuration.
-    pub(crate) fn handle_changes(&mut self) {
-        let histories = core::mem::take(&mut self.histories);
-        let named = self.instances_by_name();
-        let cib = self.cib;
-        for &(node, rsc, state, index) in &histories {
-            let n = &self.nodes[node];
-            if !n.maintenance && !self.available(node) {
-                continue;
-            }
-            let history = &cib.status.nodes[state].history[index];
-            // Only the instances of a clone or bundle can share one name in a history.
-            if self.rscs[rsc].orphan || !self.in_collective(rsc) {
-                self.handle_history(node, rsc, history);
-                continue;
-            }
-            for &rsc in named.get(&*history.id).into_iter().flatten() {
-                self.handle_history(node, rsc, history);
-            }
+const REASON: &str = "resource definition change";
+
+/// Compares the history of every resource on every usable node with the current configuration.
+pub(super) fn compare_histories(mut builder: ActionBuilder<'_>) {
+    let cluster = builder.cluster;
+    let instances = instances_by_name(cluster, builder.status);
+    for &history in &cluster.histories {
+        // Resources leave an unavailable node anyway. In maintenance mode they stay, and their
+        // monitors must be cancelled.
+        let node = &builder.status[history.node];
+        if !node.is_available() && !node.maintenance {
+            continue;
         }
-        self.histories = histories;
+        if cluster[history.resource].orphan || !cluster.in_collective(history.resource) {
+            compare(&mut builder, history, None);
+            continue;
+        }
+        // Several instances of a clone or bundle can share one name in a history.
+        for &resource in instances.get(&history.record.id).into_iter().flatten() {
+            compare(
+                &mut builder,
+                History {
+                    resource,
+                    ..history
+                },
+                None,
+            );
+        }
     }
+}
 
-    /// Returns the instances of clones and bundles, indexed both by their id and by their name in
-    /// the history.
-    fn instances_by_name(&self) -> BTreeMap<Text, Vec<RscId>> {
-        let mut named: BTreeMap<Text, Vec<RscId>> = BTreeMap::new();
-        let primitives = self.rscs.ids().filter(|r| self.rscs[*r].is_primitive());
-        for rsc in primitives.filter(|r| self.in_collective(*r)) {
-            let r = &self.rscs[rsc];
-            named.entry(r.id.clone()).or_default().push(rsc);
-            if let Some(name) = r.history_name.as_ref().filter(|n| **n != r.id) {
-                named.entry(name.clone()).or_default().push(rsc);
-            }
+/// Compares the histories of the connections whose address is their container's host, which is only
+/// known after the assignment.
+pub(super) fn compare_connections(mut builder: ActionBuilder<'_>, assignment: &Assignment<'_>) {
+    let cluster = builder.cluster;
+    for &history in cluster
+        .histories
+        .iter()
+        .filter(|_| cluster.has_remote_nodes)
+    {
+        if cluster.awaits_host(history.resource) && builder.status[history.node].is_available() {
+            compare(&mut builder, history, Some(assignment));
         }
-        named
     }
+}
 
-    /// Handles the history of one resource on one node.
-    fn handle_history(&mut self, node: NodeId, rsc: RscId, history: &HistoryResource) {
-        if history.ops.is_empty() {
-            return;
-        }
-        if self.rscs[rsc].orphan {
-            if !self.in_collective(rsc) {
-                self.schedule_history_deletion(rsc, node, false, "orphan");
-            }
-            return;
-        }
-        let r = &self.rscs[rsc];
-        let other_agent =
-            history.class != r.class || history.provider != r.provider || history.kind != r.agent;
-        let active = r.running_on.contains(&node);
-        if other_agent {
-            if active {
-                let stop = self.stop_action(rsc, node, false);
-                self.set_reason(stop, "resource definition change");
-            }
-            self.schedule_history_deletion(rsc, node, false, "resource definition change");
-        }
-        if !active {
-            return;
-        }
-        // The address of a bundle's connection is its container's host, which isn't assigned yet.
-        // `handle_late_changes` compares it.
-        let later = self.awaits_host(rsc).is_some() && !self.assigned_all;
-        if !later {
-            for entry in active_entries(&history.ops) {
-                self.handle_entry(rsc, node, entry);
+/// Returns the instances of clones and bundles, both by their id and by their name in the history.
+fn instances_by_name(cluster: &Cluster<'_>, status: &Status) -> BTreeMap<Text, Vec<ResourceId>> {
+    let mut named: BTreeMap<Text, Vec<ResourceId>> = BTreeMap::new();
+    for id in cluster.resources.ids() {
+        if cluster[id].is_primitive() && cluster.in_collective(id) {
+            for name in [&cluster[id].id]
+                .into_iter()
+                .chain(&status[id].history_name)
+            {
+                named.entry(name.clone()).or_default().push(id);
             }
         }
     }
+    named
+}
 
-    /// Handles changes that depend on where containers will run.
-    pub(crate) fn handle_late_changes(&mut self) {
-        self.assigned_all = true;
-        let histories = core::mem::take(&mut self.histories);
-        let cib = self.cib;
-        for &(node, rsc, state, index) in &histories {
-            let r = &self.rscs[rsc];
-            if r.remote_node.is_some() && self.available(node) && self.awaits_host(rsc).is_some() {
-                self.handle_history(node, rsc, &cib.status.nodes[state].history[index]);
-            }
+/// Compares the history of one resource on one node. `assignment` is `None` before there is one.
+fn compare(
+    builder: &mut ActionBuilder<'_>,
+    history: History<'_>,
+    assignment: Option<&Assignment<'_>>,
+) {
+    let History {
+        node,
+        resource,
+        record,
+    } = history;
+    let cluster = builder.cluster;
+    if record.ops.is_empty() {
+        return;
+    }
+    if cluster[resource].orphan {
+        // A surplus instance shares its history with the instances that stay.
+        if !cluster.in_collective(resource) {
+            builder.delete_history(resource, node, OrderFlags::OPTIONAL, "orphan");
         }
-        self.histories = histories;
+        return;
+    }
+    let is_running = builder.status[resource].running_on.contains(&node);
+    // The history of another agent says nothing about the new agent, so it is deleted.
+    if cluster[resource].agent_names()
+        != (&*record.class, record.provider.as_deref(), &*record.kind)
+    {
+        if is_running {
+            let stop = builder.required(resource, &Task::Stop, node);
+            builder.actions[stop].suggest_reason(REASON);
+        }
+        builder.delete_history(resource, node, OrderFlags::OPTIONAL, REASON);
+    }
+    if !is_running || assignment.is_none() && cluster.awaits_host(resource) {
+        return;
+    }
+    let container = assignment.zip(cluster[resource].nesting.container);
+    let container_host =
+        container.and_then(|(assignment, id)| assignment.container_host(builder.status, id));
+    let mut comparison = Comparison {
+        builder,
+        resource,
+        node,
+        container_host,
+    };
+    for entry in active_entries(&record.ops) {
+        comparison.compare_entry(entry);
+    }
+}
+
+/// Compares the entries of a resource that is running on a node.
+struct Comparison<'c, 'b> {
+    builder: &'c mut ActionBuilder<'b>,
+    resource: ResourceId,
+    node: NodeId,
+    container_host: Option<NodeId>,
+}
+
+impl Comparison<'_, '_> {
+    fn compare_entry(&mut self, entry: &HistoryEntry) {
+        let (cluster, resource, node) = (self.builder.cluster, self.resource, self.node);
+        let status = &self.builder.status;
+        let has_changed = match entry.task() {
+            task if entry.interval_ms > 0 => {
+                if status[resource].maintenance || status[node].maintenance {
+                    return self.cancel(&task, entry.interval_ms);
+                }
+                self.compare_recurring(entry, &task)
+            }
+            // Each of these shows that the resource is running, so it stands for a start.
+            Task::Start | Task::Monitor | Task::Promote | Task::MigrateFrom => {
+                self.compare_start(entry)
+            }
+            _ => false,
+        };
+        // The change may be the repair of what failed, so the resource gets another chance.
+        if has_changed && Failures::on(cluster, self.builder.status, node).count(resource) != 0 {
+            self.builder.clear_fail_count(resource, node);
+        }
     }
 
-    fn handle_entry(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) {
-        let task = &*entry.operation;
-        let maintenance = self.rscs[rsc].maintenance || self.nodes[node].maintenance;
-        if entry.interval_ms > 0 && maintenance {
-            self.cancel_recorded(rsc, node, entry);
-        } else if entry.interval_ms > 0
-            || matches!(task, "monitor" | "start" | "promote" | "migrate_from")
+    fn change_since(&self, entry: &HistoryEntry, task: &Task) -> ParamChange {
+        let invocation = Invocation {
+            cluster: self.builder.cluster,
+            resource: self.resource,
+            node: self.node,
+            task,
+            interval_ms: entry.interval_ms,
+            container_host: self.container_host,
+        };
+        invocation.change_since(entry)
+    }
+
+    /// Cancels or reschedules a recurring operation if it has changed. Returns true if it has.
+    fn compare_recurring(&mut self, entry: &HistoryEntry, task: &Task) -> bool {
+        let (cluster, resource, node) = (self.builder.cluster, self.resource, self.node);
+        if cluster
+            .find_operation(resource, task, entry.interval_ms)
+            .is_none()
         {
-            let changed = self.check_entry(rsc, node, entry);
-            if changed && self.fail_count(rsc, node, true).0 != 0 {
-                self.clear_fail_count(rsc, node);
-            }
-        }
-    }
-
-    fn cancel_recorded(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) {
-        let cancel = self.cancel_action(rsc, &entry.operation, entry.interval_ms, node);
-        self.record_order(
-            Endpoint::task(rsc, "stop".into()),
-            Endpoint::Action(cancel),
-            OrderFlags::OPTIONAL,
-        );
-    }
-
-    /// Schedules what a changed definition of this operation requires. Returns true if the
-    /// definition has changed.
-    fn check_entry(&mut self, rsc: RscId, node: NodeId, entry: &HistoryEntry) -> bool {
-        let task = &*entry.operation;
-        if entry.interval_ms > 0 && self.find_operation(rsc, task, entry.interval_ms).is_none() {
-            if self.config.stop_orphan_actions {
-                self.cancel_recorded(rsc, node, entry);
+            if cluster.config.stop_orphan_actions {
+                self.cancel(task, entry.interval_ms);
             }
             return true;
         }
-        let expired = self.expired_recurring(rsc, node, entry);
-        // These one-time operations show that the resource is running, so their parameters are
-        // compared with those of a start.
-        let compared = match task {
-            "monitor" | "promote" | "migrate_from" if entry.interval_ms == 0 => "start",
-            other => other,
-        };
-        let change = if expired {
-            ParamChange::Restart
-        } else {
-            self.params_change(rsc, node, entry, compared, entry.interval_ms)
-        };
-        match change {
-            ParamChange::Same => false,
-            _ if entry.interval_ms > 0 => {
-                self.reschedule_action(rsc, node, task, entry.interval_ms);
-                true
-            }
-            ParamChange::Reload => {
-                self.reload(rsc, node);
-                true
-            }
-            ParamChange::Restart | ParamChange::Unknown => {
-                // The restart may happen on any node.
-                let id = self.rsc_action(rsc, compared, 0, None, false);
-                self.replace_reason(id, "resource definition change");
-                true
-            }
+        // Stage 1 has already marked an operation whose failure has expired.
+        let actions = &self.builder.actions;
+        let recorded = actions.on_node(resource, task, entry.interval_ms, Some(node));
+        let has_changed = recorded.iter().any(|id| actions[*id].reschedule)
+            || self.change_since(entry, task) != ParamChange::Same;
+        if has_changed {
+            self.builder
+                .reschedule(resource, node, task, entry.interval_ms);
         }
+        has_changed
     }
 
-    /// Returns true if the operation's failure has expired: it was then marked for rescheduling
-    /// when the history was read.
-    fn expired_recurring(&self, rsc: RscId, node: NodeId, entry: &HistoryEntry) -> bool {
-        entry.interval_ms > 0
-            && self
-                .actions_of(rsc, &entry.operation, entry.interval_ms)
-                .iter()
-                .any(|a: &ActionId| {
-                    self.actions[*a].node == Some(node) && self.actions[*a].reschedule
-                })
+    /// Restarts or reloads the resource if its parameters have changed. Returns true if they have.
+    fn compare_start(&mut self, entry: &HistoryEntry) -> bool {
+        match self.change_since(entry, &Task::Start) {
+            ParamChange::Same => return false,
+            ParamChange::Reload => self.reload(),
+            ParamChange::Restart | ParamChange::Unknown => {
+                // The restart may happen on any node.
+                let start = self.builder.required(self.resource, &Task::Start, None);
+                self.builder.actions[start].set_reason(REASON);
+            }
+        }
+        true
+    }
+
+    fn cancel(&mut self, task: &Task, interval_ms: u32) {
+        let ActionBuilder {
+            status, actions, ..
+        } = self.builder;
+        let cancel = cancellation(status, actions, self.resource, self.node, task, interval_ms);
+        actions.order((self.resource, Task::Stop), cancel, OrderFlags::OPTIONAL);
     }
 
     /// Lets the agent apply new parameters without a restart.
-    fn reload(&mut self, rsc: RscId, node: NodeId) {
-        let r = &self.rscs[rsc];
-        if !r.managed || r.failed {
+    fn reload(&mut self) {
+        let (resource, status) = (self.resource, &self.builder.status[self.resource]);
+        // The recovery of a failed resource applies the new parameters anyway.
+        if !status.managed || status.failed {
             return;
         }
-        if r.start_pending {
-            self.stop_action(rsc, node, false);
+        // A reload could overtake the start in progress, so restart instead.
+        if status.start_pending {
+            self.builder.required(resource, &Task::Stop, self.node);
             return;
         }
-        self.rscs[rsc].reload = true;
-        let reload = self.rsc_action(rsc, "reload-agent", 0, Some(node), false);
-        self.replace_reason(reload, "resource definition change");
+        let reload = self
+            .builder
+            .required(resource, &Task::ReloadAgent, self.node);
+        let actions = &mut *self.builder.actions;
+        actions.reloading.insert(resource);
+        actions[reload].set_reason(REASON);
+        // If the resource has to stop or be demoted for another reason, the reload is dropped.
         let flags = OrderFlags::OPTIONAL | OrderFlags::THEN_CANCELS_FIRST;
-        self.record_order(
-            Endpoint::Action(reload),
-            Endpoint::task(rsc, "stop".into()),
-            flags,
-        );
-        self.record_order(
-            Endpoint::Action(reload),
-            Endpoint::task(rsc, "demote".into()),
-            flags,
-        );
+        actions.order(reload, (resource, Task::Stop), flags);
+        actions.order(reload, (resource, Task::Demote), flags);
     }
 }

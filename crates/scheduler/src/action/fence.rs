@@ -1,4 +1,5 @@
-//! Schedules the fencing of unclean nodes, and orders the actions of resources relative to it.
+//! Schedules the fencing of unclean nodes and the shutdown of leaving nodes, and orders the actions
+//! of resources relative to them.
 //!
 //! A fenced node runs nothing, so the stops on it become pseudo actions that are complete once the
 //! fencing is. Starts that require fencing wait for it.
@@ -6,184 +7,166 @@
 use alloc::format;
 use alloc::vec::Vec;
 
-use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, Endpoint, Needs, OrderFlags, WorkingSet};
+use super::Planner;
+use crate::arena::{ActionId, NodeId, ResourceId};
+use crate::state::{Action, Actions, Cluster, OrderFlags, Requires, Task};
 
-impl WorkingSet<'_> {
-    /// Schedules fencing and shutdown of nodes.
-    pub(crate) fn schedule_fencing_and_shutdowns(&mut self) {
-        let managed = self.top.clone().into_iter().any(|r| self.any_managed(r));
-        let mut fences: Vec<ActionId> = Vec::new();
-        let mut shutdowns: Vec<ActionId> = Vec::new();
+impl Planner<'_> {
+    pub(super) fn add_fencing_and_shutdowns(&mut self) {
+        let cluster = self.cluster;
+        // Fencing only serves to recover resources, so it is pointless if none is managed.
+        let manages_any = cluster.resources.ids().any(|id| self.status[id].managed);
+        let is_serial = !cluster.config.concurrent_fencing;
+        let (mut fences, mut shutdowns) = (Vec::new(), Vec::new());
         let mut dc_down = None;
-        for node in self.node_order.clone() {
+        for &node in &cluster.sorted_nodes {
+            let status = &self.status[node];
+            let can_fence = manages_any
+                && self
+                    .status
+                    .can_fence(cluster, &self.assignment.scores, node);
             // A guest node is fenced by stopping its container, not by a fence device.
-            if self.is_guest(node)
-                || self.nodes[node]
-                    .connection
-                    .is_some_and(|r| self.rscs[r].container.is_some())
-            {
-                if self.nodes[node].remote_requires_reset && managed && self.can_fence(node) {
-                    self.fence_guest_node(node);
+            if let Some(container) = cluster.container_of(node) {
+                if status.remote.requires_reset && can_fence {
+                    self.fence_guest(node, container);
                 }
-                continue;
-            }
-            let n = &self.nodes[node];
-            let dc = n.is_dc;
-            if managed && n.unclean && self.can_fence(node) {
-                let fence = self.schedule_fence(node);
-                if dc {
+            } else if status.unclean && can_fence {
+                let fence = self.fence_node(node);
+                if cluster[node].is_dc {
                     dc_down = Some(fence);
+                    continue;
+                }
+                if let Some(&previous) = fences.last().filter(|_| is_serial) {
+                    self.actions.link(previous, fence, OrderFlags::OPTIONAL);
+                }
+                fences.push(fence);
+            } else if status.online && status.shutdown && !cluster[node].is_remote() {
+                let shutdown = self.shut_down(node);
+                if cluster[node].is_dc {
+                    dc_down = Some(shutdown);
                 } else {
-                    if let Some(&last) = fences.last().filter(|_| !self.config.concurrent_fencing) {
-                        self.order_actions(last, fence, OrderFlags::OPTIONAL);
-                    }
-                    fences.push(fence);
-                }
-            } else if n.online && n.shutdown && !n.is_remote() {
-                let down = self.shutdown_action(node);
-                if dc {
-                    dc_down = Some(down);
-                } else {
-                    shutdowns.push(down);
+                    shutdowns.push(shutdown);
                 }
             }
         }
-        if let Some(dc) = dc_down {
-            // The coordinator goes last. Other shutdowns are only ordered before its shutdown,
-            // because they may have to wait for its fencing.
-            if self.actions[dc].is("do_shutdown") {
-                for s in shutdowns {
-                    self.order_actions(s, dc, OrderFlags::OPTIONAL);
-                }
-            }
-            if self.config.concurrent_fencing {
-                for f in fences {
-                    self.order_actions(f, dc, OrderFlags::OPTIONAL);
-                }
-            } else if let Some(last) = fences.last() {
-                self.order_actions(*last, dc, OrderFlags::OPTIONAL);
-            }
+        let Some(dc_down) = dc_down else {
+            return;
+        };
+        // The coordinator goes last, because it executes the transition. Other shutdowns are only
+        // ordered before its shutdown, because they may have to wait for its fencing.
+        if self.actions[dc_down].task != Task::Shutdown {
+            shutdowns.clear();
+        }
+        if is_serial {
+            fences.drain(..fences.len().saturating_sub(1));
+        }
+        for earlier in shutdowns.into_iter().chain(fences) {
+            self.actions.link(earlier, dc_down, OrderFlags::OPTIONAL);
         }
     }
 
-    fn any_managed(&self, rsc: RscId) -> bool {
-        self.rscs[rsc].managed || self.rscs[rsc].children.iter().any(|c| self.any_managed(*c))
-    }
-
-    fn schedule_fence(&mut self, node: NodeId) -> ActionId {
-        let fence = self.fencing_action(node, false);
-        let reason = self.nodes[node].fence_reason.clone();
-        self.set_reason(fence, reason.as_deref().unwrap_or("node is unclean"));
-        for rsc in self.top.clone() {
-            self.order_around_fencing(rsc, fence, node);
-        }
-        fence
-    }
-
-    /// Returns the action that fences a node.
-    pub(crate) fn fencing_action(&mut self, node: NodeId, pseudo: bool) -> ActionId {
-        let how = self.config.stonith_action.clone();
-        self.fence_op_as(node, &how, pseudo)
-    }
-
-    fn fence_op_as(&mut self, node: NodeId, how: &str, pseudo: bool) -> ActionId {
-        let name = format!("stonith-{}-{how}", self.nodes[node].uname);
-        if let Some(&id) = self.actions_by_name.get(&name) {
-            return id;
-        }
-        let id = self.actions.push(Action {
-            task: "stonith".into(),
+    /// Creates the shutdown of a node, which waits until the node's resources have stopped.
+    fn shut_down(&mut self, node: NodeId) -> ActionId {
+        let shutdown = self.actions.push(Action {
+            name: Some(format!("do_shutdown-{}", self.cluster[node].name)),
             node: Some(node),
-            name: Some(name.clone()),
-            runnable: true,
             on_dc: true,
-            pseudo,
-            fence_how: Some(how.into()),
-            ..Action::default()
+            ..Action::new(Task::Shutdown)
         });
-        self.actions_by_name.insert(name, id);
-        self.fencing_actions.entry(node).or_default().push(id);
-        id
-    }
-
-    /// Orders the actions of a resource and its children relative to the fencing of `target`.
-    fn order_around_fencing(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
-        let children = self.children(rsc);
-        if !children.is_empty() {
-            for c in children {
-                self.order_around_fencing(c, fence, target);
-            }
-            return;
-        }
-        if !self.rscs[rsc].managed {
-            return;
-        }
-        self.order_starts_vs_fence(rsc, fence, target);
-        self.order_stops_vs_fence(rsc, fence, target);
-    }
-
-    /// Makes the actions that require fencing wait for it. So does a start that only requires
-    /// quorum, if the resource was never probed on `target` and might be running there.
-    fn order_starts_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
-        let r = &self.rscs[rsc];
-        let unknown = r.allowed.get(target).is_some() && !r.probed_nodes.contains(target);
-        for a in r.actions.clone() {
-            match self.actions[a].needs {
-                Needs::Fencing | Needs::Unfencing => {
-                    self.order_actions(fence, a, OrderFlags::OPTIONAL);
-                }
-                Needs::Quorum if unknown && self.actions[a].is("start") => {
-                    self.order_actions(
-                        fence,
-                        a,
+        for &resource in &self.status[node].running {
+            // The node doesn't wait for resources that are configured as unmanaged. It does wait
+            // for those that a failure has blocked.
+            let status = &self.status[resource];
+            if !status.maintenance && (status.managed || status.blocked) {
+                for stop in self.actions.on_node(resource, &Task::Stop, 0, Some(node)) {
+                    self.actions.link(
+                        stop,
+                        shutdown,
                         OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST,
                     );
                 }
-                _ => {}
             }
+        }
+        shutdown
+    }
+
+    fn fence_node(&mut self, node: NodeId) -> ActionId {
+        let fence = fencing(
+            self.cluster,
+            self.actions,
+            node,
+            &self.cluster.config.fence_method,
+        );
+        let reason = self.status[node].fence_reason.as_deref();
+        self.actions[fence].suggest_reason(reason.unwrap_or("node is unclean"));
+        self.order_around_fencing(fence, node);
+        fence
+    }
+
+    /// Orders the actions of all managed primitives relative to the fencing of `target`.
+    pub(super) fn order_around_fencing(&mut self, fence: ActionId, target: NodeId) {
+        let assignment = self.assignment;
+        for primitive in assignment
+            .order
+            .iter()
+            .flat_map(|top| assignment.primitives(*top))
+        {
+            if self.status[primitive].managed {
+                self.order_starts_after_fencing(primitive, fence, target);
+                self.replace_stops_by_fencing(primitive, fence, target);
+            }
+        }
+    }
+
+    fn order_starts_after_fencing(
+        &mut self,
+        resource: ResourceId,
+        fence: ActionId,
+        target: NodeId,
+    ) {
+        let may_run_there = self.assignment.scores[resource].contains(target)
+            && !self.status[resource].probed_nodes.contains(target);
+        for id in self.actions.of(resource).to_vec() {
+            let flags = match self.actions[id].requires {
+                Requires::Fencing | Requires::Unfencing => OrderFlags::OPTIONAL,
+                // Even a start that only requires quorum waits if the resource was never probed on
+                // the target, because it might be running there.
+                Requires::Quorum if may_run_there && self.actions[id].task == Task::Start => {
+                    OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST
+                }
+                Requires::Quorum | Requires::Nothing => continue,
+            };
+            self.actions.link(fence, id, flags);
         }
     }
 
     /// Turns the stops and demotions on `target` into pseudo actions, because fencing the node
     /// implies them.
-    fn order_stops_vs_fence(&mut self, rsc: RscId, fence: ActionId, target: NodeId) {
-        let implicit = self.rscs[rsc].needs_fencing || self.is_guest(target);
-        let bundled = self.is_bundled(rsc);
-        let on_target = |c: &Self, task: &str| -> Vec<ActionId> {
-            c.actions_of(rsc, task, 0)
-                .into_iter()
-                .filter(|a| c.actions[*a].node == Some(target))
-                .collect()
-        };
-        let stops = on_target(self, "stop");
-        let top = self.outermost_group_or_clone(rsc);
-        let parent_stop = if implicit && !stops.is_empty() {
-            self.first_action(top, "stop", None)
-        } else {
-            None
-        };
-        for stop in stops {
-            self.actions[stop].pseudo = true;
-            self.actions[stop].runnable = true;
-            if implicit {
-                if !bundled {
-                    self.order_actions(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
-                }
-                if let Some(p) = parent_stop {
-                    self.order_actions(fence, p, OrderFlags::EVEN_IF_CONTAINED);
-                }
+    fn replace_stops_by_fencing(&mut self, resource: ResourceId, fence: ActionId, target: NodeId) {
+        let (cluster, actions) = (self.cluster, &mut *self.actions);
+        // A resource that doesn't require fencing counts as stopped at once.
+        let waits = cluster[resource].requires_fencing() || cluster.is_guest(target);
+        // In a bundle, the fencing of the guest waits for the container's stop, which waits for the
+        // resource inside. Making that wait for the fencing would close a cycle.
+        let waits_itself = waits && !cluster.in_bundle(resource);
+        for stop in actions.on_node(resource, &Task::Stop, 0, Some(target)) {
+            (actions[stop].pseudo, actions[stop].runnable) = (true, true);
+            if waits_itself {
+                actions.link(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
+            }
+            let whole = cluster.outermost_group_or_clone(resource);
+            if let Some(stop) = actions.newest(whole, &Task::Stop, None).filter(|_| waits) {
+                actions.link(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
             }
         }
-        for demote in on_target(self, "demote") {
-            let n = &self.nodes[target];
-            if n.online && !n.unclean && !self.rscs[rsc].failed {
-                continue;
-            }
-            self.actions[demote].pseudo = true;
-            self.actions[demote].runnable = true;
-            if !bundled && implicit {
-                self.order_actions(
+        // A guest that is still up can demote a healthy resource properly.
+        if self.status[target].is_healthy() && !self.status[resource].failed {
+            return;
+        }
+        for demote in actions.on_node(resource, &Task::Demote, 0, Some(target)) {
+            (actions[demote].pseudo, actions[demote].runnable) = (true, true);
+            if waits_itself {
+                actions.link(
                     fence,
                     demote,
                     OrderFlags::EVEN_IF_CONTAINED | OrderFlags::OPTIONAL,
@@ -192,108 +175,59 @@ impl WorkingSet<'_> {
         }
     }
 
-    /// Fences a guest node by stopping its container.
-    fn fence_guest_node(&mut self, node: NodeId) {
-        let container = self.nodes[node]
-            .connection
-            .and_then(|r| self.rscs[r].container);
-        let stop = container.and_then(|c| self.first_action(c, "stop", None));
-        let start = container.and_then(|c| self.first_action(c, "start", None));
-        // The action's name depends on what happens to the container.
-        let how = if start.is_some() { "reboot" } else { "off" };
-        let fence = self.fence_op_as(node, how, true);
-        let a = &mut self.actions[fence];
-        a.pseudo = true;
-        a.runnable = true;
-        a.optional = false;
-        self.set_reason(fence, "guest is unclean");
-        let flags = OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::REQUIRES_THEN;
-        if let Some(stop) = stop {
-            // The guest's host may have to be fenced first.
-            let host = self.actions[stop].node;
-            match host.filter(|_| self.actions[stop].pseudo) {
-                Some(host) => {
-                    let parent = self.fencing_action(host, false);
-                    self.order_actions(parent, fence, flags)
-                }
-                None => self.order_actions(stop, fence, flags),
-            };
-        } else if let Some(stop) = self.nodes[node]
-            .connection
-            .and_then(|r| self.first_action(r, "stop", None))
-        {
-            self.order_actions(stop, fence, OrderFlags::OPTIONAL);
-        }
-        for rsc in self.top.clone() {
-            self.order_around_fencing(rsc, fence, node);
-        }
-    }
-
-    /// Returns the action that unfences a node, allowing it to use its shared devices.
-    pub(crate) fn unfence_op(&mut self, node: NodeId) -> ActionId {
-        let name = format!("stonith-{}-on", self.nodes[node].uname);
-        if let Some(&id) = self.actions_by_name.get(&name) {
-            return id;
-        }
-        let id = self.actions.push(Action {
-            task: "stonith".into(),
-            node: Some(node),
-            name: Some(name.clone()),
-            optional: true,
-            runnable: true,
-            on_dc: true,
-            fence_how: Some("on".into()),
-            ..Action::default()
-        });
-        self.actions_by_name.insert(name, id);
-        id
-    }
-
-    /// Returns true if a node has been unfenced since it came up.
-    fn is_unfenced(&self, node: NodeId) -> bool {
-        self.nodes[node]
-            .attr("#node-unfenced")
-            .is_some_and(|v| v != "0")
-    }
-
-    /// Orders the unfencing of each allowed node after the resource's stop and before its start on
-    /// that node.
-    pub(super) fn unfencing_constraints(&mut self, rsc: RscId) {
-        for node in self.rscs[rsc].allowed.nodes() {
-            let unfence = self.unfence_op(node);
-            let flags = OrderFlags::OPTIONAL | OrderFlags::SAME_NODE;
-            self.record_order(
-                Endpoint::task(rsc, "stop".into()),
-                Endpoint::Action(unfence),
-                flags,
-            );
-            let flags = OrderFlags::REQUIRES_THEN_ON_NODE | OrderFlags::SAME_NODE;
-            self.record_order(
-                Endpoint::Action(unfence),
-                Endpoint::task(rsc, "start".into()),
-                flags,
-            );
-        }
-    }
-
-    /// Orders actions that depend on unfencing after it.
-    pub(super) fn order_vs_unfence(
+    /// Makes an action wait for the unfencing of its node, if the resource needs that.
+    pub(super) fn wait_for_unfencing(
         &mut self,
-        rsc: RscId,
+        resource: ResourceId,
         node: NodeId,
         action: ActionId,
         flags: OrderFlags,
     ) {
-        let r = &self.rscs[rsc];
-        let needed = r.needs_unfencing || r.fence_device && self.have_unfencing;
-        if !needed {
+        let (cluster, config) = (self.cluster, &self.cluster[resource]);
+        // A device that unfences also needs the access to the shared storage, to monitor it.
+        if config.requires != Requires::Unfencing
+            && !(config.is_fence_device() && cluster.has_unfencing)
+        {
             return;
         }
-        let unfence = self.unfence_op(node);
-        self.order_actions(unfence, action, flags);
-        let n = &self.nodes[node];
-        if self.have_unfencing && !self.is_unfenced(node) && n.online && !n.unclean && !n.shutdown {
+        let unfence = unfencing(cluster, self.actions, node);
+        self.actions.link(unfence, action, flags);
+        // The attribute holds the time of the last unfencing since the node came up.
+        let is_unfenced = cluster[node]
+            .attribute("#node-unfenced")
+            .is_some_and(|time| time != "0");
+        let status = &self.status[node];
+        if cluster.has_unfencing && !is_unfenced && status.is_healthy() && !status.shutdown {
             self.actions[unfence].optional = false;
         }
+    }
+}
+
+/// Returns the action that fences a node with this method, creating it if necessary.
+pub(super) fn fencing(
+    cluster: &Cluster<'_>,
+    actions: &mut Actions,
+    node: NodeId,
+    method: &str,
+) -> ActionId {
+    actions.named(format!("stonith-{}-{method}", cluster[node].name), || {
+        fence_action(node, method)
+    })
+}
+
+/// Returns the action that lets a node use its shared devices. At first it is optional.
+pub(super) fn unfencing(cluster: &Cluster<'_>, actions: &mut Actions, node: NodeId) -> ActionId {
+    actions.named(format!("stonith-{}-on", cluster[node].name), || Action {
+        optional: true,
+        ..fence_action(node, "on")
+    })
+}
+
+fn fence_action(node: NodeId, method: &str) -> Action {
+    Action {
+        node: Some(node),
+        on_dc: true,
+        fence_method: Some(method.into()),
+        ..Action::new(Task::Fence)
     }
 }

@@ -4,51 +4,52 @@
 //! source then cleans up, and the start becomes a pseudo action. If the migration turns out to be
 //! impossible, propagation falls back to a real stop and start.
 
-use crate::arena::{NodeId, RscId};
-use crate::state::{Endpoint, OrderFlags, WorkingSet};
+use super::Planner;
+use crate::arena::{NodeId, ResourceId};
+use crate::state::OrderFlags;
+use crate::state::Task::{MigrateFrom, MigrateTo, Monitor, Start, Stop};
 
-impl WorkingSet<'_> {
-    /// Returns true if the resource may migrate live from `current` to its assigned node.
-    pub(super) fn can_migrate(&self, rsc: RscId, current: Option<NodeId>) -> bool {
-        let r = &self.rscs[rsc];
-        let clean = |n: Option<NodeId>| n.is_some_and(|n| !self.nodes[n].unclean);
-        r.allow_migrate
-            && r.managed
-            && !r.failed
-            && !r.start_pending
-            && clean(current)
-            && clean(r.assigned)
+impl Planner<'_> {
+    pub(super) fn can_migrate(&self, resource: ResourceId, source: NodeId, target: NodeId) -> bool {
+        let status = &self.status[resource];
+        status.may_migrate
+            && status.managed
+            && !status.failed
+            && !status.start_pending
+            && !self.status[source].unclean
+            && !self.status[target].unclean
     }
 
-    pub(super) fn create_migration(&mut self, rsc: RscId, current: Option<NodeId>) {
-        let (Some(current), Some(target)) = (current, self.rscs[rsc].assigned) else {
-            return;
-        };
+    pub(super) fn add_migration(&mut self, id: ResourceId, source: NodeId, target: NodeId) {
         // If a migration is already in progress, its `migrate_to` has been done.
-        let partial = self.rscs[rsc].migrating.is_some();
-        let start = self.start_action(rsc, Some(target), true);
-        let stop = self.stop_action(rsc, current, true);
-        let to = (!partial).then(|| self.rsc_action(rsc, "migrate_to", 0, Some(current), true));
-        let from = self.rsc_action(rsc, "migrate_from", 0, Some(target), true);
-        self.actions[start].may_migrate = true;
-        self.actions[stop].may_migrate = true;
-        self.actions[start].pseudo = true;
-        self.actions[from].may_migrate = true;
-        let needs = self.actions[start].needs;
-        let on = |task: &'static str| Endpoint::task(rsc, task.into());
-        let together = OrderFlags::OPTIONAL | OrderFlags::MIGRATION_REQUIRES_FIRST;
-        if let Some(to) = to {
-            self.actions[to].needs = needs;
-            self.record_order(on("monitor"), on("migrate_to"), OrderFlags::OPTIONAL);
-            self.record_order(on("migrate_to"), on("migrate_from"), together);
-        } else {
-            self.actions[from].needs = needs;
-            self.record_order(on("monitor"), on("migrate_from"), OrderFlags::OPTIONAL);
+        let has_begun = self.status[id].migration.is_some();
+        let mut builder = self.builder();
+        let start = builder.optional(id, &Start, target);
+        let stop = builder.optional(id, &Stop, source);
+        let departure = (!has_begun).then(|| builder.optional(id, &MigrateTo, source));
+        let arrival = builder.optional(id, &MigrateFrom, target);
+        let actions = &mut *self.actions;
+        for action in [start, stop, arrival] {
+            actions[action].may_migrate = true;
         }
-        self.record_order(on("migrate_from"), on("stop"), together);
-        self.record_order(
-            on("migrate_from"),
-            on("start"),
+        actions[start].pseudo = true;
+        // The first step of the migration takes the place of the start: it needs the same quorum
+        // and fencing, and waits for the probes.
+        let first = departure.unwrap_or(arrival);
+        actions[first].requires = actions[start].requires;
+        actions.order(
+            (id, Monitor),
+            (id, actions[first].task.clone()),
+            OrderFlags::OPTIONAL,
+        );
+        let together = OrderFlags::OPTIONAL | OrderFlags::MIGRATION_REQUIRES_FIRST;
+        if !has_begun {
+            actions.order((id, MigrateTo), (id, MigrateFrom), together);
+        }
+        actions.order((id, MigrateFrom), (id, Stop), together);
+        actions.order(
+            (id, MigrateFrom),
+            (id, Start),
             together | OrderFlags::PSEUDO_IF_FIRST_RUNS,
         );
     }

@@ -1,228 +1,198 @@
 //! Schedules notifications for clones with `notify=true`.
 //!
-//! The agent of each instance is called with `notify` before ("pre") and after ("post") any
-//! instance starts, stops, or changes its role. Four pseudo actions of the clone mark the beginning
-//! and the end of these two phases.
+//! The agent of each instance is called with `notify` before and after any instance starts, stops,
+//! or changes its role. Four pseudo actions of the clone mark the beginning and the end of these
+//! two phases.
 
-use alloc::vec::Vec;
+use super::Planner;
+use crate::arena::{ActionId, NodeId, ResourceId};
+use crate::assign::Assignment;
+use crate::state::{
+    Action, Actions, Cluster, NotifyKey, NotifyPhase, OrderFlags, Role, Status, Task,
+};
 
-use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, NotifyActions, NotifyKey, OrderFlags, Role, WorkingSet};
+/// A clone's pseudo action for each [`NotifyPhase`] of one task.
+#[derive(Clone, Copy)]
+pub(super) struct NotifyPhases {
+    pub(super) pre: ActionId,
+    pre_done: ActionId,
+    post: ActionId,
+    pub(super) post_done: ActionId,
+}
 
-impl WorkingSet<'_> {
-    /// Orders two actions if both exist.
-    pub(super) fn order_maybe(
-        &mut self,
-        first: Option<ActionId>,
-        then: Option<ActionId>,
-        flags: OrderFlags,
-    ) {
-        if let (Some(f), Some(t)) = (first, then) {
-            self.order_actions(f, t, flags);
-        }
+impl NotifyPhases {
+    fn find(actions: &Actions, clone: ResourceId, task: &Task) -> Option<Self> {
+        let find = |phase, of| actions.notify_phase(clone, &NotifyKey { phase, of });
+        Some(Self {
+            pre: find(NotifyPhase::Pre, task.clone())?,
+            pre_done: find(NotifyPhase::PreDone, task.clone())?,
+            post: find(NotifyPhase::Post, task.completion()?)?,
+            post_done: find(NotifyPhase::PostDone, task.completion()?)?,
+        })
     }
+}
 
-    /// Returns the pseudo action for the notification phase `kind` of the action `of`. It is
-    /// required if `of` is.
-    fn notification_boundary(
+impl Planner<'_> {
+    /// Creates the pseudo actions for the notifications before `begin` and after `complete`.
+    /// Returns `None` if the clone has no notifications.
+    pub(super) fn add_notify_phases(
         &mut self,
-        rsc: RscId,
-        task: &'static str,
-        kind: &'static str,
-        of: ActionId,
-    ) -> ActionId {
-        let optional = self.actions[of].optional;
-        let key = NotifyKey {
-            kind,
-            of: self.actions[of].task.clone(),
-        };
-        let id = self.notify_pseudo(rsc, task, key);
-        let a = &mut self.actions[id];
-        if !optional {
-            a.optional = false;
-        }
-        id
-    }
-
-    /// Creates the pseudo actions for the "pre" phase before `action`, and for the "post" phase
-    /// after `complete`. Returns `None` if the clone has no notifications.
-    pub(super) fn notify_boundaries(
-        &mut self,
-        rsc: RscId,
-        _task: &'static str,
-        action: Option<ActionId>,
-        complete: Option<ActionId>,
-    ) -> Option<NotifyActions> {
-        if !self.rscs[rsc].notify {
+        clone: ResourceId,
+        begin: ActionId,
+        complete: ActionId,
+    ) -> Option<NotifyPhases> {
+        if !self.cluster[clone].notify {
             return None;
         }
-        let mut made = NotifyActions::default();
-        if let Some(action) = action {
-            let pre = self.notification_boundary(rsc, "notify", "pre", action);
-            let done = self.notification_boundary(rsc, "notified", "confirmed-pre", action);
-            self.actions[pre].runnable = true;
-            self.actions[done].runnable = true;
-            self.order_actions(pre, done, OrderFlags::OPTIONAL);
-            self.order_actions(done, action, OrderFlags::OPTIONAL);
-            made.pre = Some(pre);
-            made.pre_done = Some(done);
-        }
-        if let Some(complete) = complete {
-            let post = self.notification_boundary(rsc, "notify", "post", complete);
-            let done = self.notification_boundary(rsc, "notified", "confirmed-post", complete);
-            let runnable = self.actions[complete].runnable;
-            self.actions[post].runnable = runnable;
-            self.actions[done].runnable = runnable;
-            self.order_actions(complete, post, OrderFlags::REQUIRES_THEN);
-            self.order_actions(post, done, OrderFlags::REQUIRES_THEN);
-            made.post = Some(post);
-            made.post_done = Some(done);
-        }
-        self.order_maybe(made.pre_done, made.post, OrderFlags::OPTIONAL);
-        Some(made)
+        let actions = &mut *self.actions;
+        let mut add = |task, phase, about: ActionId| {
+            let of = actions[about].task.clone();
+            actions.push(Action {
+                resource: Some(clone),
+                notify: Some(NotifyKey { phase, of }),
+                pseudo: true,
+                optional: actions[about].optional,
+                runnable: actions[about].runnable,
+                ..Action::new(task)
+            })
+        };
+        let phases = NotifyPhases {
+            pre: add(Task::Notify, NotifyPhase::Pre, begin),
+            pre_done: add(Task::Notified, NotifyPhase::PreDone, begin),
+            post: add(Task::Notify, NotifyPhase::Post, complete),
+            post_done: add(Task::Notified, NotifyPhase::PostDone, complete),
+        };
+        actions.link(phases.pre, phases.pre_done, OrderFlags::OPTIONAL);
+        actions.link(phases.pre_done, begin, OrderFlags::OPTIONAL);
+        actions.link(complete, phases.post, OrderFlags::REQUIRES_THEN);
+        actions.link(phases.post, phases.post_done, OrderFlags::REQUIRES_THEN);
+        actions.link(phases.pre_done, phases.post, OrderFlags::OPTIONAL);
+        Some(phases)
     }
+}
 
-    /// Creates the notifications of all instances, once all changes are known.
-    pub(crate) fn notify_instances(&mut self) {
-        for clone in self.rscs.ids() {
-            if self.rscs[clone].clone.is_none() {
+/// Creates the notifications of all instances. This comes after propagation, because only then is
+/// it known which instances start, stop or change their role.
+pub(crate) fn add_notifications(
+    cluster: &Cluster<'_>,
+    status: &Status,
+    assignment: &Assignment<'_>,
+    mut actions: Actions,
+) -> Actions {
+    let clones = cluster
+        .resources
+        .ids()
+        .filter(|id| cluster[*id].is_clone() && cluster[*id].notify);
+    for clone in clones {
+        let primitives = assignment.primitives(clone);
+        for task in [Task::Start, Task::Stop, Task::Promote, Task::Demote] {
+            let Some(phases) = NotifyPhases::find(&actions, clone, &task) else {
+                continue;
+            };
+            let mut all = primitives
+                .iter()
+                .flat_map(|id| actions.of(*id))
+                .map(|id| &actions[*id]);
+            let happens =
+                all.any(|action| action.task == task && !action.optional && action.node.is_some());
+            // Stops are never skipped here, because fencing may imply one.
+            if !happens && task != Task::Stop {
                 continue;
             }
-            // An action that was optional when its notifications were planned may have become
-            // required since. Refresh the flags.
-            for id in self.rscs[clone].actions.clone() {
-                self.flags(id, None);
-            }
-            let data = self.rscs[clone].clone.as_ref().expect("a clone");
-            let made = [
-                ("start", data.start_notify),
-                ("stop", data.stop_notify),
-                ("promote", data.promote_notify),
-                ("demote", data.demote_notify),
-            ];
-            let mut instances = Vec::new();
-            self.primitives_of(clone, &mut instances);
-            for (task, around) in made {
-                let is_due = |rsc: &RscId| {
-                    let mut actions = self.rscs[*rsc].actions.iter().map(|id| &self.actions[*id]);
-                    actions.any(|a| a.is(task) && !a.optional && a.node.is_some())
-                };
-                // Stops are never skipped here, because fencing may imply one.
-                if task != "stop" && !instances.iter().any(is_due) {
-                    continue;
-                }
-                for rsc in around.iter().flat_map(|_| &instances) {
-                    let around = around.unwrap_or_default();
-                    match task {
-                        "start" | "promote" => self.notify_arrival(*rsc, task, around),
-                        _ => self.notify_departure(*rsc, task, around),
+            let mut notifier = Notifier {
+                status,
+                actions: &mut actions,
+                task: &task,
+                phases,
+            };
+            for &primitive in &primitives {
+                match task {
+                    Task::Start | Task::Promote => {
+                        notifier.notify_of_arrival(primitive, assignment);
                     }
+                    _ => notifier.notify_of_departure(primitive),
                 }
             }
         }
     }
+    actions
+}
 
-    pub(crate) fn primitives_of(&self, rsc: RscId, found: &mut Vec<RscId>) {
-        if self.rscs[rsc].is_primitive() {
-            found.push(rsc);
-        }
-        for child in &self.rscs[rsc].children {
-            self.primitives_of(*child, found);
-        }
-    }
+/// Creates the notifications about one task of one clone.
+struct Notifier<'n> {
+    status: &'n Status,
+    actions: &'n mut Actions,
+    task: &'n Task,
+    phases: NotifyPhases,
+}
 
+impl Notifier<'_> {
     /// Notifies an instance of stops or demotions. An instance that keeps running is notified
-    /// before and after; one that stops itself is only notified before.
-    fn notify_departure(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
-        if self.rscs[rsc].role == Role::Stopped {
-            return;
-        }
+    /// before and after; an instance that stops itself is only notified before.
+    fn notify_of_departure(&mut self, primitive: ResourceId) {
         let stop = self
-            .first_action(rsc, "stop", None)
+            .actions
+            .newest(primitive, &Task::Stop, None)
             .map(|id| &self.actions[id]);
         let is_implied = stop.is_some_and(|stop| stop.pseudo);
-        let stays = task == "demote" || stop.is_none_or(|stop| stop.optional);
-        for node in self.rscs[rsc].running_on.clone() {
-            let n = &self.nodes[node];
-            if is_implied && (n.unclean || n.remote_requires_reset) {
+        let stays = *self.task == Task::Demote || stop.is_none_or(|stop| stop.optional);
+        for &node in &self.status[primitive].running_on {
+            // A node that is being fenced can't be told anything.
+            if is_implied && (self.status[node].unclean || self.status[node].remote.requires_reset)
+            {
                 continue;
             }
-            self.notify_instance(rsc, node, task, (around.pre, around.pre_done));
+            self.notify(primitive, node, NotifyPhase::Pre);
             if stays {
-                self.notify_after(rsc, node, task, around);
+                self.notify_after(primitive, node);
             }
         }
     }
 
     /// Notifies an instance of starts or promotions. An instance that is already running is
-    /// notified before and after; one that starts itself is only notified after.
-    fn notify_arrival(&mut self, rsc: RscId, task: &'static str, around: NotifyActions) {
-        let r = &self.rscs[rsc];
-        let Some(node) = r.assigned.filter(|_| r.next_role != Role::Stopped) else {
+    /// notified before and after; an instance that starts itself is only notified after.
+    fn notify_of_arrival(&mut self, primitive: ResourceId, assignment: &Assignment<'_>) {
+        let will_run = self.status[primitive].next_role != Role::Stopped;
+        let Some(node) = assignment.node(primitive).filter(|_| will_run) else {
             return;
         };
-        let start = self.first_action(rsc, "start", None);
-        let starts = start.is_some_and(|id| !self.actions[id].optional);
-        if task != "start" || !starts {
-            self.notify_instance(rsc, node, task, (around.pre, around.pre_done));
+        let start = self.actions.newest(primitive, &Task::Start, None);
+        if *self.task != Task::Start || start.is_none_or(|start| self.actions[start].optional) {
+            self.notify(primitive, node, NotifyPhase::Pre);
         }
-        self.notify_after(rsc, node, task, around);
+        self.notify_after(primitive, node);
     }
 
-    /// Creates an instance's "post" notification, and makes its recurring operations wait until
-    /// that phase is complete.
-    fn notify_after(
-        &mut self,
-        rsc: RscId,
-        node: NodeId,
-        task: &'static str,
-        around: NotifyActions,
-    ) {
-        self.notify_instance(rsc, node, task, (around.post, around.post_done));
-        let Some(done) = around.post_done else {
-            return;
-        };
-        for id in self.rscs[rsc].actions.clone() {
-            if self.actions[id].interval_ms != 0 && !self.actions[id].is("cancel") {
-                self.order_actions(done, id, OrderFlags::OPTIONAL);
+    fn notify_after(&mut self, primitive: ResourceId, node: NodeId) {
+        self.notify(primitive, node, NotifyPhase::Post);
+        // An agent may only finish its change in the notification, so monitors wait for all of
+        // them.
+        for id in self.actions.of(primitive).to_vec() {
+            if self.actions[id].interval_ms != 0 && self.actions[id].task != Task::Cancel {
+                self.actions
+                    .link(self.phases.post_done, id, OrderFlags::OPTIONAL);
             }
         }
     }
 
     /// Creates one notification between two pseudo actions of the clone.
-    fn notify_instance(
-        &mut self,
-        rsc: RscId,
-        node: NodeId,
-        task: &'static str,
-        (begin, done): (Option<ActionId>, Option<ActionId>),
-    ) {
-        let (Some(begin), Some(done)) = (begin, done) else {
-            return;
+    fn notify(&mut self, primitive: ResourceId, node: NodeId, phase: NotifyPhase) {
+        let (begin, done) = match phase {
+            NotifyPhase::Pre | NotifyPhase::PreDone => (self.phases.pre, self.phases.pre_done),
+            NotifyPhase::Post | NotifyPhase::PostDone => (self.phases.post, self.phases.post_done),
         };
-        let a = &self.actions[begin];
-        let Some(key) = a.notify.clone().filter(|_| a.runnable) else {
-            return;
-        };
-        if !self.nodes[node].online {
+        if !self.actions[begin].runnable || !self.status[node].online {
             return;
         }
-        let optional = a.optional || !self.rscs[rsc].managed;
-        let key = NotifyKey {
-            kind: key.kind,
-            of: task.into(),
-        };
+        let of = self.task.clone();
         let id = self.actions.push(Action {
-            task: "notify".into(),
-            rsc: Some(rsc),
+            resource: Some(primitive),
             node: Some(node),
-            notify: Some(key),
-            optional,
-            runnable: true,
-            ..Action::default()
+            notify: Some(NotifyKey { phase, of }),
+            optional: self.actions[begin].optional || !self.status[primitive].managed,
+            ..Action::new(Task::Notify)
         });
-        self.rscs[rsc].actions.push(id);
-        self.order_actions(begin, id, OrderFlags::OPTIONAL);
-        self.order_actions(id, done, OrderFlags::OPTIONAL);
+        self.actions.link(begin, id, OrderFlags::OPTIONAL);
+        self.actions.link(id, done, OrderFlags::OPTIONAL);
     }
 }

@@ -1,260 +1,135 @@
-//! Records orderings, and turns them into dependencies between actions.
+//! Records the configured orders, and turns all orderings into dependencies between actions.
 //!
 //! An ordering may name a task of a resource ("start of A before start of B") before any action
-//! exists. Once all actions have been created, `apply_orderings` resolves each ordering to pairs of
-//! actions, and starts the propagation of their effects.
+//! exists. Once all actions have been created, [`resolve`] finds the pairs of actions.
 
-use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
-use crate::arena::{ActionId, RscId};
-use crate::state::{Endpoint, NotifyKey, OrderFlags, Ordering, Role, Task, Wait, WorkingSet, task};
+use crate::arena::ActionId;
+use crate::constraint::Order;
+use crate::state::{
+    ActionBuilder, Actions, Cluster, Endpoint, OrderFlags, Ordering, Role, Status, Task,
+};
 
-impl WorkingSet<'_> {
-    /// Records an ordering, and its equivalents for live migrations.
-    pub(crate) fn record_order(&mut self, first: Endpoint, then: Endpoint, flags: OrderFlags) {
-        let order = Ordering { first, then, flags };
-        let equivalents = self.for_migration(&order);
-        self.orderings.push(order);
-        self.orderings.extend(equivalents);
-    }
-
-    /// Returns the additional orderings that keep `order` in force if one of its resources migrates
-    /// live, using `migrate_to` and `migrate_from` instead of a stop and a start.
-    fn for_migration(&self, order: &Ordering) -> Vec<Ordering> {
-        let (
-            Endpoint::Task {
-                rsc: first, task, ..
-            },
-            Endpoint::Task {
-                rsc: then,
-                task: then_task,
-                ..
-            },
-        ) = (&order.first, &order.then)
-        else {
-            return Vec::new();
-        };
-        let (first, then) = (*first, *then);
-        let related = first == then || self.is_inside(first, then) || self.is_inside(then, first);
-        if related || !self.rscs[then].allow_migrate {
-            return Vec::new();
-        }
-        let both = self.rscs[first].allow_migrate;
-        let known = |one: &'static str, two: &'static str, flags| Ordering {
-            first: Endpoint::task(first, one.into()),
-            then: Endpoint::task(then, two.into()),
-            flags,
-        };
-        let unless_both = if both {
-            OrderFlags::OPTIONAL | OrderFlags::UNLESS_FIRST_MIGRATES
-        } else {
-            OrderFlags::OPTIONAL
-        };
-        let (task, flags) = match (&**task, &**then_task) {
-            ("start", "start") => ("start", unless_both),
-            ("stop", "stop") => ("stop", unless_both),
-            ("promote", "start") => ("promote", OrderFlags::OPTIONAL),
-            ("demote", "stop") => ("demote", OrderFlags::OPTIONAL),
-            _ => return Vec::new(),
-        };
-        let mut all = Vec::new();
-        if both && task == "start" {
-            all.push(known("migrate_from", "migrate_to", OrderFlags::OPTIONAL));
-        }
-        all.push(known(task, "migrate_to", flags));
-        // A migration in progress has no `migrate_to` left.
-        if matches!(task, "stop" | "demote") && self.rscs[then].migrating.is_some() {
-            all.push(known(task, "migrate_from", flags));
-        }
-        all
-    }
-
-    pub(crate) fn order_tasks(
-        &mut self,
-        first: RscId,
-        first_task: Task,
-        then: RscId,
-        then_task: Task,
-        flags: OrderFlags,
-    ) {
-        self.record_order(
-            Endpoint::task(first, first_task),
-            Endpoint::task(then, then_task),
-            flags,
-        );
-    }
-
-    /// Orders two tasks whose names are fixed in the code, such as `start` and `stop`, and don't
-    /// come from the configuration.
-    pub(crate) fn order_known(
-        &mut self,
-        first: (RscId, &'static str),
-        then: (RscId, &'static str),
-        flags: OrderFlags,
-    ) {
-        self.order_tasks(
-            first.0,
-            Cow::Borrowed(first.1),
-            then.0,
-            Cow::Borrowed(then.1),
-            flags,
-        );
-    }
-
-    /// Orders two actions. Returns true if the ordering is new.
-    pub(crate) fn order_actions(
-        &mut self,
-        first: ActionId,
-        then: ActionId,
-        flags: OrderFlags,
-    ) -> bool {
-        if flags == OrderFlags::NONE || first == then {
-            return false;
-        }
-        let before = &self.actions[then].before;
-        let known = before
-            .iter()
-            .any(|wait| wait.action == first && wait.flags.any(flags));
-        if known {
-            return false;
-        }
-        self.actions[first].after.push(then);
-        self.actions[then].before.push(Wait {
-            action: first,
-            flags,
-        });
-        true
-    }
-
-    /// Turns orderings into dependencies between actions, then applies their effects.
-    pub(crate) fn apply_orderings(&mut self) {
-        let mut i = 0;
-        while i < self.orderings.len() {
-            let order = self.orderings[i].clone();
-            self.apply_ordering(&order);
-            i += 1;
-        }
-        for id in self.actions.ids().rev().collect::<Vec<_>>() {
-            self.block_dependents_of(id);
-        }
-        self.order_instances_after_probes();
-        self.order_dependents_after_probes();
-        for id in self.actions.ids().rev().collect::<Vec<_>>() {
-            self.update(id);
-        }
-    }
-
-    fn apply_ordering(&mut self, order: &Ordering) {
-        let firsts = match &order.first {
-            Endpoint::Action(a) => alloc::vec![*a],
-            Endpoint::Task {
-                rsc,
-                task,
-                interval_ms,
-            } => self.first_actions(*rsc, task, *interval_ms, order),
-        };
-        for first in firsts {
-            match &order.then {
-                Endpoint::Action(then) => self.order_with_dangle(first, *then, order.flags, false),
-                Endpoint::Task {
-                    rsc,
-                    task,
-                    interval_ms,
-                } => {
-                    let dangling = self.actions[first].rsc == Some(*rsc)
-                        && self.actions[first].cleans_up_migration;
-                    for then in self.actions_of(*rsc, task, *interval_ms) {
-                        self.order_with_dangle(first, then, order.flags, dangling);
-                    }
+pub(super) fn add_configured(orders: &[Order], actions: &mut Actions) {
+    for order in orders.iter().cloned() {
+        match order {
+            Order::Pair { first, then, flags } => actions.order(first, then, flags),
+            Order::AfterSome {
+                name,
+                needed,
+                firsts,
+                thens,
+                flags,
+            } => {
+                let enough = actions.named_pseudo(&name);
+                actions[enough].predecessors_needed = Some(needed);
+                for first in firsts {
+                    let counted = OrderFlags::ONE_OR_MORE | OrderFlags::KEEPS_THEN_IN_GRAPH;
+                    actions.order(first, enough, counted);
+                }
+                for then in thens {
+                    actions.order(enough, then, flags | OrderFlags::NEEDS_RUNNABLE_FIRST);
                 }
             }
         }
     }
+}
 
-    fn order_with_dangle(
-        &mut self,
-        first: ActionId,
-        then: ActionId,
-        flags: OrderFlags,
-        is_cleanup: bool,
-    ) {
-        let flags = if is_cleanup {
-            flags & !OrderFlags::REQUIRES_THEN
+/// Adds the equivalents of the orderings for live migrations, and links the actions of each.
+pub(super) fn resolve(mut builder: ActionBuilder<'_>) {
+    let recorded = core::mem::take(&mut builder.actions.orderings);
+    let mut orderings = Vec::with_capacity(recorded.len());
+    for ordering in recorded {
+        let equivalents = for_migration(builder.cluster, builder.status, &ordering);
+        orderings.push(ordering);
+        orderings.extend(equivalents);
+    }
+    for ordering in &orderings {
+        link(&mut builder, ordering);
+    }
+    builder.actions.orderings = orderings;
+}
+
+fn link(builder: &mut ActionBuilder<'_>, ordering: &Ordering) {
+    let thens = builder.actions.resolve(&ordering.then);
+    if thens.is_empty() {
+        return;
+    }
+    let mut firsts = builder.actions.resolve(&ordering.first);
+    if firsts.is_empty() {
+        firsts.extend(missing_first(builder, ordering));
+    }
+    let actions = &mut *builder.actions;
+    for first in firsts {
+        // Cleaning up after a migration doesn't stop the resource, so nothing has to restart it.
+        let is_cleanup = actions[first].cleans_up_migration
+            && matches!(ordering.then, Endpoint::Task(id, _) if actions[first].resource == Some(id));
+        let dropped = if is_cleanup {
+            OrderFlags::REQUIRES_THEN
         } else {
-            flags
+            OrderFlags::NONE
         };
-        self.order_actions(first, then, flags);
+        for &then in &thens {
+            actions.link(first, then, ordering.flags & !dropped);
+        }
     }
+}
 
-    /// Returns the actions for the first side of an ordering. If there is none, an optional action
-    /// is created so that the ordering can still block the second side, unless the resource is
-    /// already in the state that the task leads to.
-    fn first_actions(
-        &mut self,
-        rsc: RscId,
-        task: &Task,
-        interval: u32,
-        order: &Ordering,
-    ) -> Vec<ActionId> {
-        let found = self.actions_of(rsc, task, interval);
-        if !found.is_empty() {
-            return found;
-        }
-        let same = match &order.then {
-            Endpoint::Task { rsc: then, .. } => *then == rsc,
-            Endpoint::Action(a) => self.actions[*a].rsc == Some(rsc),
-        };
-        let then_exists = match &order.then {
-            Endpoint::Task {
-                rsc,
-                task,
-                interval_ms,
-            } => !self.actions_of(*rsc, task, *interval_ms).is_empty(),
-            Endpoint::Action(_) => true,
-        };
-        if same || !then_exists {
-            return found;
-        }
-        let role = self.role(rsc, true);
-        let moot =
-            role == Role::Stopped && task == "stop" || role == Role::Unpromoted && task == "demote";
-        if moot {
-            return found;
-        }
-        alloc::vec![self.rsc_action(rsc, task, interval, None, true)]
-    }
+/// Creates an action without a node for a first side that has none, such as the start of a resource
+/// that can run nowhere. That action can't run, and so blocks the second side.
+fn missing_first(builder: &mut ActionBuilder<'_>, ordering: &Ordering) -> Option<ActionId> {
+    let Endpoint::Task(resource, task) = &ordering.first else {
+        return None;
+    };
+    // A resource's own orderings only arrange the actions that it has.
+    let then_resource = builder.actions.task_of(&ordering.then).map(|(id, _)| id);
+    let is_done = matches!(
+        (builder.status.role(builder.cluster, *resource), task),
+        (Role::Stopped, Task::Stop) | (Role::Unpromoted, Task::Demote)
+    );
+    (then_resource != Some(*resource) && !is_done).then(|| builder.optional(*resource, task, None))
+}
 
-    /// For an action of a group or clone, returns the pseudo action that marks its completion, such
-    /// as `running` for `start`. Other resources must wait for that. Any other action is returned
-    /// unchanged.
-    pub(crate) fn expand_first(&self, id: ActionId) -> ActionId {
-        let a = &self.actions[id];
-        let Some(rsc) = a.rsc.filter(|r| !self.rscs[*r].is_primitive()) else {
-            return id;
-        };
-        if a.notify.is_some() {
-            return id;
-        }
-        let Some(done) =
-            task::completion_task(&a.task).filter(|_| a.interval_ms == 0 && !a.is("notify"))
-        else {
-            return id;
-        };
-        let found = if self.rscs[rsc].notify && self.rscs[rsc].is_collective() {
-            let key = NotifyKey {
-                kind: "confirmed-post",
-                of: Cow::Borrowed(done),
-            };
-            self.rscs[rsc]
-                .actions
-                .iter()
-                .rev()
-                .copied()
-                .find(|x| self.actions[*x].notify.as_ref() == Some(&key))
-        } else {
-            self.first_action(rsc, done, None)
-        };
-        found.unwrap_or(id)
+/// Returns the additional orderings that keep `ordering` in force if its second resource migrates
+/// live, using `migrate_to` and `migrate_from` instead of a stop and a start.
+fn for_migration(cluster: &Cluster<'_>, status: &Status, ordering: &Ordering) -> Vec<Ordering> {
+    let mut equivalents = Vec::new();
+    let (&Endpoint::Task(first, ref task), &Endpoint::Task(then, ref then_task)) =
+        (&ordering.first, &ordering.then)
+    else {
+        return equivalents;
+    };
+    let is_related =
+        || first == then || cluster.is_inside(first, then) || cluster.is_inside(then, first);
+    if !status[then].may_migrate || is_related() {
+        return equivalents;
     }
+    let mut add = |task: &Task, then_task, flags| {
+        equivalents.push(Ordering {
+            first: Endpoint::Task(first, task.clone()),
+            then: Endpoint::Task(then, then_task),
+            flags,
+        });
+    };
+    let flags = match (task, then_task) {
+        // If the first resource migrates too, its start and stop only come after its migration, so
+        // they are no longer what to wait for.
+        (Task::Start, Task::Start) | (Task::Stop, Task::Stop) if status[first].may_migrate => {
+            if *task == Task::Start {
+                add(&Task::MigrateFrom, Task::MigrateTo, OrderFlags::OPTIONAL);
+            }
+            OrderFlags::OPTIONAL | OrderFlags::UNLESS_FIRST_MIGRATES
+        }
+        (Task::Start | Task::Promote, Task::Start) | (Task::Stop | Task::Demote, Task::Stop) => {
+            OrderFlags::OPTIONAL
+        }
+        _ => return equivalents,
+    };
+    add(task, Task::MigrateTo, flags);
+    // A migration in progress has no `migrate_to` left.
+    if *then_task == Task::Stop && status[then].migration.is_some() {
+        add(task, Task::MigrateFrom, flags);
+    }
+    equivalents
 }

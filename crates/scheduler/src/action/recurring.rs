@@ -3,190 +3,177 @@
 //! A monitor is started after its resource, is left alone if it already runs, and is cancelled if
 //! it is meant for a role that the resource no longer has.
 
-use alloc::vec::Vec;
+use super::Planner;
+use crate::arena::{ActionId, NodeId, ResourceId};
+use crate::state::result::rc;
+use crate::state::{Action, Actions, OperationSpec, OrderFlags, Role, Status, Task};
 
-use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Action, Endpoint, OpSpec, OrderFlags, Role, WorkingSet, task};
-
-impl WorkingSet<'_> {
-    pub(super) fn create_recurring(&mut self, rsc: RscId) {
-        let r = &self.rscs[rsc];
-        if r.blocked || r.maintenance {
+impl Planner<'_> {
+    pub(super) fn add_recurring(&mut self, resource: ResourceId) {
+        let (cluster, status) = (self.cluster, &self.status[resource]);
+        let node = self.assignment.node(resource);
+        let in_maintenance =
+            status.maintenance || node.is_some_and(|node| self.status[node].maintenance);
+        if status.blocked || in_maintenance {
             return;
         }
-        let node = r.assigned;
-        if node.is_some_and(|n| self.nodes[n].maintenance) {
-            return;
-        }
-        let ops: Vec<OpSpec> = self
-            .operations(rsc)
-            .filter(|o| {
-                o.interval_ms > 0 && !matches!(&*o.name, "start" | "stop" | "promote" | "demote")
-            })
-            .collect();
-        let active = node.is_some()
-            && (self.rscs[rsc].next_role != Role::Stopped || !self.rscs[rsc].managed);
-        let start = match node {
-            Some(n) if active => Some(self.start_action(rsc, Some(n), true)),
-            _ => None,
-        };
-        for op in &ops {
-            if let (Some(start), Some(node)) = (start, node) {
-                self.recur_active(rsc, start, node, op);
+        // An unmanaged resource is monitored where it is, even if it is meant to be stopped.
+        let active = node.filter(|_| status.next_role != Role::Stopped || !status.managed);
+        let start = active.map(|node| self.builder().optional(resource, &Task::Start, node));
+        for spec in cluster.operations(resource) {
+            // An operation that changes the role can't be repeated, whatever its interval says.
+            let changes_role = matches!(
+                spec.task,
+                Task::Start | Task::Stop | Task::Promote | Task::Demote
+            );
+            if spec.interval_ms == 0 || changes_role {
+                continue;
             }
-            if op.role == Some(Role::Stopped) && self.rscs[rsc].unique {
-                self.recur_inactive(rsc, node, op);
+            match (spec.role, active.zip(start)) {
+                // An anonymous instance can't tell itself from the instances on the other nodes.
+                (Some(Role::Stopped), _) if cluster[resource].unique => {
+                    self.add_where_stopped(resource, &spec);
+                }
+                (Some(Role::Stopped), _) | (_, None) => {}
+                (_, Some((node, start))) => self.add_where_active(resource, &spec, node, start),
             }
         }
-    }
-
-    /// Returns the actions that the history has for this operation on the node. If there is one,
-    /// the operation is already running.
-    fn recorded_actions(&self, rsc: RscId, op: &OpSpec, node: NodeId) -> Vec<ActionId> {
-        self.actions_of(rsc, &op.name, op.interval_ms)
-            .into_iter()
-            .filter(|a| self.actions[*a].node == Some(node))
-            .collect()
     }
 
     /// Schedules or cancels a recurring operation on the node where the resource will be active.
-    fn recur_active(&mut self, rsc: RscId, start: ActionId, node: NodeId, op: &OpSpec) {
-        if op.role == Some(Role::Stopped) {
-            return;
-        }
-        let recorded = self.recorded_actions(rsc, op, node);
-        let optional = self.actions[start].optional
-            && !recorded.is_empty()
-            && !recorded.iter().any(|a| self.actions[*a].reschedule);
-        let next = self.rscs[rsc].next_role;
-        let fits = match op.role {
-            Some(role) => next == role,
-            None => next != Role::Promoted,
-        };
-        if !fits {
-            if optional {
-                self.cancel(rsc, op, node);
+    fn add_where_active(
+        &mut self,
+        id: ResourceId,
+        spec: &OperationSpec<'_>,
+        node: NodeId,
+        start: ActionId,
+    ) {
+        // Stage 1 has created an action for each operation that is running.
+        let running = self
+            .actions
+            .on_node(id, &spec.task, spec.interval_ms, Some(node));
+        let keeps_running = self.actions[start].optional
+            && !running.is_empty()
+            && !running
+                .iter()
+                .any(|action| self.actions[*action].reschedule);
+        let (role, next_role) = (self.status[id].role, self.status[id].next_role);
+        // An operation without a role is for all roles except the promoted role.
+        if !spec
+            .role
+            .map_or(next_role != Role::Promoted, |wanted| wanted == next_role)
+        {
+            if keeps_running {
+                self.cancel_before_change(id, spec, node);
             }
             return;
         }
-        let monitor = self.rsc_action(rsc, &op.name, op.interval_ms, Some(node), optional);
-        let n = &self.nodes[node];
-        if !self.actions[start].runnable || !n.online || n.unclean {
-            self.actions[monitor].runnable = false;
+        let monitor =
+            self.builder()
+                .action(id, &spec.task, spec.interval_ms, Some(node), keeps_running);
+        let actions = &mut *self.actions;
+        actions[monitor].runnable &= actions[start].runnable && self.status[node].is_healthy();
+        if next_role == Role::Promoted {
+            actions[monitor].expects = rc::RUNNING_PROMOTED;
         }
-        if next == Role::Promoted {
-            self.actions[monitor].expects = Some(8);
-        }
-        if !self.rscs[rsc].managed {
+        if !self.status[id].managed {
             return;
         }
-        self.order_monitor(rsc, monitor, next);
-    }
-
-    fn order_monitor(&mut self, rsc: RscId, monitor: ActionId, next: Role) {
-        let after = |task: &'static str| Endpoint::task(rsc, task.into());
-        let flags = OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST;
-        self.record_order(after("start"), Endpoint::Action(monitor), flags);
-        self.record_order(after("reload-agent"), Endpoint::Action(monitor), flags);
-        let flags = OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST;
-        if next == Role::Promoted {
-            self.record_order(after("promote"), Endpoint::Action(monitor), flags);
-        } else if self.rscs[rsc].role == Role::Promoted {
-            self.record_order(after("demote"), Endpoint::Action(monitor), flags);
+        // A restart or reload ends the operation, so it must then be started anew.
+        let anew = OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST;
+        actions.order((id, Task::Start), monitor, anew);
+        actions.order((id, Task::ReloadAgent), monitor, anew);
+        let after = OrderFlags::OPTIONAL | OrderFlags::NEEDS_RUNNABLE_FIRST;
+        if next_role == Role::Promoted {
+            actions.order((id, Task::Promote), monitor, after);
+        } else if role == Role::Promoted {
+            actions.order((id, Task::Demote), monitor, after);
         }
     }
 
     /// Schedules a monitor with `role=Stopped`, which checks that the resource stays stopped on all
-    /// nodes but `active`.
-    fn recur_inactive(&mut self, rsc: RscId, active: Option<NodeId>, op: &OpSpec) {
-        for node in self.node_order.clone() {
-            if Some(node) == active {
-                if !self.recorded_actions(rsc, op, node).is_empty() {
-                    self.cancel(rsc, op, node);
+    /// nodes but its own.
+    fn add_where_stopped(&mut self, id: ResourceId, spec: &OperationSpec<'_>) {
+        for &node in &self.cluster.sorted_nodes {
+            let is_running = !self
+                .actions
+                .on_node(id, &spec.task, spec.interval_ms, Some(node))
+                .is_empty();
+            if self.assignment.node(id) == Some(node) {
+                if is_running {
+                    self.cancel_before_change(id, spec, node);
                 }
                 continue;
             }
-            let optional = !self.recorded_actions(rsc, op, node).is_empty();
-            let monitor = self.rsc_action(rsc, &op.name, op.interval_ms, Some(node), optional);
-            self.actions[monitor].expects = Some(7);
-            self.order_after_stop(rsc, node, monitor);
-            let n = &self.nodes[node];
-            if !n.online || n.unclean {
-                self.actions[monitor].runnable = false;
+            let monitor =
+                self.builder()
+                    .action(id, &spec.task, spec.interval_ms, Some(node), is_running);
+            let actions = &mut *self.actions;
+            actions[monitor].expects = rc::NOT_RUNNING;
+            actions[monitor].runnable &= self.status[node].is_healthy();
+            // The resource must be known to be stopped first, or the monitor would fail.
+            let is_managed = self.status[id].managed;
+            if is_managed {
+                for probe in actions.on_node(id, &Task::Monitor, 0, Some(node)) {
+                    actions.link(probe, monitor, OrderFlags::NEEDS_RUNNABLE_FIRST);
+                }
+            }
+            for stop in actions.on_node(id, &Task::Stop, 0, Some(node)) {
+                actions[monitor].optional &= actions[stop].optional;
+                actions[monitor].runnable &= actions[stop].runnable;
+                if is_managed {
+                    actions.link(
+                        stop,
+                        monitor,
+                        OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST,
+                    );
+                }
             }
         }
     }
 
-    fn order_after_stop(&mut self, rsc: RscId, node: NodeId, monitor: ActionId) {
-        let on_node = |c: &Self, task: &str| -> Vec<ActionId> {
-            c.actions_of(rsc, task, 0)
-                .into_iter()
-                .filter(|a| c.actions[*a].node == Some(node))
-                .collect()
-        };
-        let managed = self.rscs[rsc].managed;
-        for probe in on_node(self, "monitor").into_iter().filter(|_| managed) {
-            self.order_actions(probe, monitor, OrderFlags::NEEDS_RUNNABLE_FIRST);
-        }
-        for stop in on_node(self, "stop") {
-            if !self.actions[stop].optional && self.actions[monitor].optional {
-                self.actions[monitor].optional = false;
-            }
-            if !self.actions[stop].runnable {
-                self.actions[monitor].runnable = false;
-            }
-            if managed {
-                self.order_actions(
-                    stop,
-                    monitor,
-                    OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST,
-                );
-            }
-        }
-    }
-
-    /// Cancels a recurring operation before the change of role that makes it obsolete.
-    fn cancel(&mut self, rsc: RscId, op: &OpSpec, node: NodeId) {
-        let cancel = self.cancel_action(rsc, &op.name, op.interval_ms, node);
-        let (role, next) = (self.rscs[rsc].role, self.rscs[rsc].next_role);
-        let then = match (role, next) {
-            (Role::Started | Role::Unpromoted, Role::Promoted) => "promote",
-            (Role::Started | Role::Unpromoted | Role::Promoted, Role::Stopped) => "stop",
-            (Role::Promoted, Role::Started | Role::Unpromoted) => "demote",
+    /// Cancels a recurring operation before the change of role that would make it fail.
+    fn cancel_before_change(&mut self, id: ResourceId, spec: &OperationSpec<'_>, node: NodeId) {
+        let cancel = cancellation(
+            self.status,
+            self.actions,
+            id,
+            node,
+            &spec.task,
+            spec.interval_ms,
+        );
+        let change = match (self.status[id].role, self.status[id].next_role) {
+            (Role::Started | Role::Unpromoted, Role::Promoted) => Task::Promote,
+            (Role::Started | Role::Unpromoted | Role::Promoted, Role::Stopped) => Task::Stop,
+            (Role::Promoted, Role::Started | Role::Unpromoted) => Task::Demote,
             _ => return,
         };
-        self.record_order(
-            Endpoint::Action(cancel),
-            Endpoint::task(rsc, then.into()),
-            OrderFlags::NEEDS_RUNNABLE_FIRST,
-        );
+        self.actions
+            .order(cancel, (id, change), OrderFlags::NEEDS_RUNNABLE_FIRST);
     }
+}
 
-    /// Cancels a recurring operation.
-    pub(crate) fn cancel_action(
-        &mut self,
-        rsc: RscId,
-        task: &str,
-        interval: u32,
-        node: NodeId,
-    ) -> ActionId {
-        let key = (task::from_name(task), interval);
-        let found = self.rscs[rsc].actions.iter().copied().find(|a| {
-            let a = &self.actions[*a];
-            a.node == Some(node) && a.cancel.as_ref() == Some(&key)
-        });
-        found.unwrap_or_else(|| {
-            let id = self.actions.push(Action {
-                task: "cancel".into(),
-                interval_ms: interval,
-                rsc: Some(rsc),
-                node: Some(node),
-                runnable: self.nodes[node].online,
-                cancel: Some(key),
-                ..Action::default()
-            });
-            self.rscs[rsc].actions.push(id);
-            id
+/// Returns the action that cancels a recurring operation, creating it if necessary.
+pub(super) fn cancellation(
+    status: &Status,
+    actions: &mut Actions,
+    resource: ResourceId,
+    node: NodeId,
+    task: &Task,
+    interval_ms: u32,
+) -> ActionId {
+    let mut existing = actions
+        .on_node(resource, &Task::Cancel, interval_ms, Some(node))
+        .into_iter();
+    let found = existing.find(|id| actions[*id].cancels.as_ref() == Some(task));
+    found.unwrap_or_else(|| {
+        actions.push(Action {
+            interval_ms,
+            resource: Some(resource),
+            node: Some(node),
+            runnable: status[node].online,
+            cancels: Some(task.clone()),
+            ..Action::new(Task::Cancel)
         })
-    }
+    })
 }

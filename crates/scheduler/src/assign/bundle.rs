@@ -1,123 +1,131 @@
 //! Assigns a bundle. Its containers are distributed like the instances of a clone, and each
 //! replica's address, connection and inner resource follow their container.
 
-use alloc::vec::Vec;
+use super::Assigner;
+use super::distribution::distribute;
+use crate::arena::ResourceId;
+use crate::cib::{INFINITY, Score};
+use crate::constraint::Colocation;
+use crate::state::{Failures, Replica, Role};
 
-use crate::arena::{ColocationId, RscId};
-use crate::cib::{INFINITY, Score, score};
-use crate::state::{Colocation, Replica, Role, WorkingSet};
-
-impl WorkingSet<'_> {
-    pub(super) fn assign_bundle(&mut self, bundle: RscId) {
-        if !self.rscs[bundle].awaits_assignment || self.rscs[bundle].being_assigned {
+impl Assigner<'_, '_> {
+    pub(super) fn assign_bundle(&mut self, id: ResourceId) {
+        if !self.is_due(id) {
             return;
         }
-        self.rscs[bundle].being_assigned = true;
-        self.record_scores(self.rules.bundle_step(), bundle);
-        let containers = self.containers(bundle);
-        let containers = self.sorted_instances(bundle, containers);
+        let cluster = self.cluster;
+        let bundle = cluster[id].bundle().expect("a bundle");
+        self.progress[id].being_assigned = true;
+        self.assignment
+            .scores
+            .record_step(cluster, cluster.release.bundle_step(), id);
+        let containers = self.sorted_instances(id);
         let max = i32::try_from(containers.len()).unwrap_or(i32::MAX);
-        let per_host = self.rscs[bundle].per_host;
-        self.distribute(bundle, &containers, max, per_host);
-        for replica in self.rscs[bundle].replicas.clone() {
-            self.assign_replica(&replica);
+        distribute(self, id, &containers, max, bundle.per_host);
+        for replica in &bundle.replicas {
+            self.assign_replica(replica);
         }
-        if let Some(child) = self.contained(bundle) {
-            // The clone inside may only run on the guest nodes of the bundle's replicas.
-            for node in self.rscs[child].allowed.nodes() {
-                let own = |r: &Replica| r.node == Some(node);
-                let score = if self.rscs[bundle].replicas.iter().any(own) {
-                    0
-                } else {
-                    -INFINITY
-                };
-                self.rscs[child].allowed.set(node, score);
-            }
-            self.assign(child, None);
+        // Its instances have their nodes by now, so this only chooses their roles.
+        if let Some(clone) = bundle.inner_clone {
+            let is_own = |node| {
+                bundle
+                    .replicas
+                    .iter()
+                    .any(|replica| replica.node == Some(node))
+            };
+            self.scores_mut(clone)
+                .update(|node, _| if is_own(node) { 0 } else { -INFINITY });
+            self.assign(clone, None);
         }
-        self.rscs[bundle].being_assigned = false;
-        self.rscs[bundle].awaits_assignment = false;
+        self.progress[id].being_assigned = false;
+        self.progress[id].awaits_assignment = false;
     }
 
     fn assign_replica(&mut self, replica: &Replica) {
-        if let Some(ip) = replica.ip {
-            self.assign(ip, None);
+        let cluster = self.cluster;
+        if let Some(address) = replica.address {
+            self.assign(address, None);
         }
-        if let Some(remote) = replica.remote {
-            let host = self.rscs[replica.container].assigned;
-            // All connections to containers on one remote node must run on the same host.
-            let nested = host.and_then(|h| self.nodes[h].connection);
-            if let Some(primary) = nested {
-                self.register_colocation(Colocation {
-                    id: None,
-                    attribute: None,
-                    score: INFINITY,
-                    dependent: remote,
-                    primary,
-                    dependent_role: Role::Unknown,
-                    primary_role: Role::Unknown,
-                    influence: true,
-                });
-            }
-            self.assign(remote, None);
-        }
-        let (Some(child), Some(own)) = (replica.child, replica.node) else {
+        let (Some(connection), Some(inner), Some(guest)) =
+            (replica.connection, replica.inner, replica.node)
+        else {
             return;
         };
-        for node in self.rscs[child].allowed.nodes() {
-            if node != own {
-                self.rscs[child].allowed.set(node, -INFINITY);
-            } else if self.over_threshold(child, node).is_none() {
-                self.rscs[child].allowed.set(node, INFINITY);
-            }
+        // All connections to containers on one remote node must run on the same host.
+        let host = self.assignment.node(replica.container);
+        if let Some(host_connection) = host.and_then(|host| cluster[host].connection) {
+            self.add_colocation(Colocation::implied(connection, host_connection));
         }
-        let clone = self.rscs[child].parent.expect("an instance");
-        self.rscs[clone].being_assigned = true;
-        self.assign(child, Some(own));
-        self.rscs[clone].being_assigned = false;
+        self.assign(connection, None);
+        let is_banned =
+            Failures::on(cluster, self.status, guest).reach_threshold(self.actions, inner);
+        self.scores_mut(inner)
+            .update(|node, score| match (node == guest, is_banned) {
+                (false, _) => -INFINITY,
+                (true, false) => INFINITY,
+                (true, true) => score,
+            });
+        // An instance is normally only assigned as part of its clone.
+        let clone = cluster[inner].parent.expect("an instance");
+        self.progress[clone].being_assigned = true;
+        self.assign(inner, Some(guest));
+        self.progress[clone].being_assigned = false;
     }
 
     /// Applies a colocation whose primary is a bundle. Returns what it adds to the dependent's
     /// promotion priority.
-    pub(super) fn apply_bundle_as_primary(
+    pub(super) fn follow_bundle(
         &mut self,
-        dependent: RscId,
-        primary: RscId,
-        id: ColocationId,
+        dependent: ResourceId,
+        bundle: ResourceId,
+        colocation: &Colocation<'_>,
     ) -> Score {
-        if self.rscs[primary].awaits_assignment {
-            return 0;
+        let cluster = self.cluster;
+        // Instances are always paired with containers, with or without `interleave`.
+        if cluster[colocation.dependent].is_collective() {
+            return self.follow_partner(dependent, bundle, colocation);
         }
-        let c = &self.colocations[id];
-        let mandatory = c.score >= INFINITY;
-        if self.rscs[c.dependent].is_collective() {
-            match self.compatible_instance(dependent, primary, Role::Unknown, false) {
-                Some(partner) => return self.apply_colocation(dependent, partner, id, true),
-                None if mandatory => self.assign_to(dependent, None),
-                None => {}
-            }
-            return 0;
+        let mut containers = cluster.containers(bundle);
+        if !colocation.must_be_together() {
+            return self.follow_each(dependent, &containers, colocation);
         }
-        let promoted = c.primary_role >= Role::Promoted;
-        let mut by = 0;
-        let mut nodes = Vec::new();
-        for replica in self.rscs[primary].replicas.clone() {
-            if !mandatory {
-                let more = self.apply_colocation(dependent, replica.container, id, false);
-                by = score::add(by, more);
-                continue;
-            }
-            let inside = replica.child.map(|c| self.rscs[c].next_role);
-            if promoted && inside.is_none_or(|role| role < Role::Promoted) {
-                continue;
-            }
-            if !self.is_any_blocked(replica.container) {
-                nodes.extend(self.location(replica.container, false));
+        if colocation.primary_role == Role::Promoted {
+            let is_promoted = |inner: ResourceId| self.status[inner].next_role == Role::Promoted;
+            containers.retain(|id| cluster.inner_instance(*id).is_some_and(is_promoted));
+        }
+        self.limit_to_nodes_of(dependent, &containers);
+        0
+    }
+
+    /// Returns the resource whose role counts in a colocation. For a bundle's container, that is
+    /// the resource inside.
+    pub(super) fn role_holder(&self, resource: ResourceId) -> ResourceId {
+        let inner = self.cluster.inner_instance(resource);
+        inner
+            .filter(|_| self.cluster.release.containers_have_roles())
+            .unwrap_or(resource)
+    }
+
+    /// Returns true if `part` inherits the bundle's colocations. The containers always do, and the
+    /// resource inside does while its roles are being chosen.
+    pub(super) fn stands_for_bundle(&self, bundle: ResourceId, part: ResourceId) -> bool {
+        let cluster = self.cluster;
+        if cluster[bundle]
+            .replicas()
+            .iter()
+            .any(|replica| replica.container == part)
+        {
+            return true;
+        }
+        match cluster
+            .inner_clone(bundle)
+            .filter(|clone| cluster[*clone].is_promotable())
+        {
+            None => false,
+            Some(clone) if part == clone => self.progress[clone].choosing_roles,
+            Some(clone) => {
+                cluster[part].parent == Some(clone) && !self.progress[part].awaits_assignment
             }
         }
-        if mandatory {
-            self.ban_others(dependent, &nodes);
-        }
-        by
     }
 }

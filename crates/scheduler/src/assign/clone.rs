@@ -3,173 +3,122 @@
 
 use alloc::vec::Vec;
 
-use super::inherited::Side;
-use super::preferences::MergeOptions;
-use crate::arena::{ColocationId, NodeId, RscId};
-use crate::cib::{INFINITY, Score, score};
+use super::Assigner;
+use super::assignment::When;
+use super::distribution::distribute;
+use super::preferences::Merge;
+use crate::arena::{NodeId, ResourceId};
+use crate::cib::Score;
+use crate::cib::value::is_true;
+use crate::constraint::Colocation;
 use crate::reason::Cause;
-use crate::state::{Kind, Role, WorkingSet};
+use crate::state::Role;
 
-impl WorkingSet<'_> {
-    pub(super) fn assign_clone(&mut self, clone: RscId) {
-        // The clone is already assigned, or a cycle of colocations has led back to it.
-        if !self.rscs[clone].awaits_assignment || self.rscs[clone].being_assigned {
+impl Assigner<'_, '_> {
+    pub(super) fn assign_clone(&mut self, clone: ResourceId) {
+        if !self.is_due(clone) {
             return;
         }
-        if self.rscs[clone].promotable {
+        let cluster = self.cluster;
+        let options = cluster[clone].clone_options().expect("a clone");
+        if options.promotable {
             self.with_cause(
                 clone,
-                |_| Cause::Promotion,
-                |c| c.add_promotion_scores(clone),
+                || Cause::Promotion,
+                |assigner| assigner.add_promotion_scores(clone),
             );
         }
-        self.rscs[clone].being_assigned = true;
-        for id in self.colocations_of(clone, Side::Dependent) {
-            let primary = self.colocations[id].primary;
-            self.assign(primary, None);
+        self.progress[clone].being_assigned = true;
+        // The instances follow the primaries one by one, but sorting them already needs the nodes.
+        for colocation in self.as_dependent(clone) {
+            self.assign(colocation.primary, None);
         }
-        self.add_dependents_of_clone(clone);
-        self.record_scores(self.rules.clone_step(), clone);
-        self.sort_instances(clone);
-        let (max, node_max) = {
-            let unique = self.rscs[clone].unique;
-            let data = self.rscs[clone].clone.as_ref().expect("a clone");
-            // Anonymous instances never share a node.
-            (data.max, if unique { data.node_max } else { 1 })
+        for colocation in self.as_primary(clone) {
+            self.add_dependent(clone, Merge::harmless(colocation));
+        }
+        self.assignment
+            .scores
+            .record_step(cluster, cluster.release.clone_step(), clone);
+        let instances = self.sorted_instances(clone);
+        self.assignment.children[clone].clone_from(&instances);
+        // Anonymous instances never share a node.
+        let node_max = if cluster[clone].unique {
+            options.node_max
+        } else {
+            1
         };
-        let instances = self.children(clone);
-        self.distribute(clone, &instances, max, node_max);
-        if self.rscs[clone].promotable {
-            self.set_promoted_roles(clone);
+        distribute(self, clone, &instances, options.max, node_max);
+        if options.promotable {
+            self.choose_roles(clone, options.promoted_max, options.promoted_node_max);
         }
-        self.rscs[clone].awaits_assignment = false;
-        self.rscs[clone].being_assigned = false;
-    }
-
-    fn add_dependents_of_clone(&mut self, clone: RscId) {
-        for id in self.colocations_of(clone, Side::Primary) {
-            let c = &self.colocations[id];
-            if !self.has_influence(c, None) {
-                continue;
-            }
-            self.add_dependent(clone, id, MergeOptions::CONSERVATIVE);
-        }
+        self.progress[clone].awaits_assignment = false;
+        self.progress[clone].being_assigned = false;
     }
 
     /// Applies a colocation whose primary is a clone. Returns what it adds to the dependent's
     /// promotion priority.
-    pub(super) fn apply_clone_as_primary(
+    pub(super) fn follow_clone(
         &mut self,
-        dependent: RscId,
-        primary: RscId,
-        id: ColocationId,
+        dependent: ResourceId,
+        clone: ResourceId,
+        colocation: &Colocation<'_>,
     ) -> Score {
-        if self.rscs[primary].awaits_assignment {
-            return 0;
-        }
-        let c = &self.colocations[id];
-        if self.rscs[primary].promotable && c.primary_role != Role::Unknown {
-            if self.rscs[dependent].awaits_assignment {
-                self.colocate_with_role(dependent, primary, id);
+        let cluster = self.cluster;
+        if cluster[clone].is_promotable() && colocation.primary_role != Role::Unknown {
+            if self.progress[dependent].awaits_assignment {
+                self.follow_role(dependent, clone, colocation);
                 return 0;
             }
-            if c.dependent_role == Role::Promoted {
-                return self.colocate_role_with_role(dependent, primary, id);
+            if colocation.dependent_role == Role::Promoted {
+                return self.follow_role_for_promotion(dependent, clone, colocation);
             }
         }
-        let whole = c.dependent;
-        let interleave = self.rscs[whole]
-            .clone
-            .as_ref()
-            .is_some_and(|d| d.interleave)
-            && self.same_node_max(whole, primary);
-        let mandatory = c.score >= INFINITY;
-        if interleave {
-            match self.compatible_instance(dependent, primary, Role::Unknown, false) {
-                Some(partner) => return self.apply_colocation(dependent, partner, id, true),
-                None if mandatory => self.assign_to(dependent, None),
-                None => {}
-            }
+        // Instances can only be paired if both clones have the same number of them on a node.
+        let node_max = |id: ResourceId| cluster[id].clone_options().map(|options| options.node_max);
+        if is_true(cluster[colocation.dependent].meta("interleave"))
+            && node_max(colocation.dependent) == node_max(clone)
+        {
+            return self.follow_partner(dependent, clone, colocation);
+        }
+        let instances = self.assignment.children(clone).to_vec();
+        if colocation.must_be_together() {
+            self.limit_to_nodes_of(dependent, &instances);
             return 0;
         }
-        // A mandatory colocation is satisfied on any node that has an instance.
-        if mandatory {
-            let mut nodes = Vec::new();
-            for instance in self.children(primary) {
-                if let Some(n) = self
-                    .location(instance, false)
-                    .filter(|_| !self.is_any_blocked(instance))
-                {
-                    nodes.push(n);
-                }
-            }
-            self.ban_others(dependent, &nodes);
-            return 0;
-        }
-        let mut by = 0;
-        for instance in self.children(primary) {
-            by = score::add(by, self.apply_colocation(dependent, instance, id, false));
-        }
-        by
+        self.follow_each(dependent, &instances, colocation)
     }
 
-    fn same_node_max(&self, a: RscId, b: RscId) -> bool {
-        let max = |r: RscId| {
-            let r = &self.rscs[r];
-            match r.kind {
-                Kind::Bundle => Some(r.per_host),
-                _ => r.clone.as_ref().map(|d| d.node_max),
-            }
-        };
-        max(a) == max(b)
-    }
-
-    /// Returns the instance of a clone (or replica of a bundle) on the same node as another
-    /// resource.
-    pub(crate) fn compatible_instance(
-        &self,
-        of: RscId,
-        collective: RscId,
-        role: Role,
-        current: bool,
-    ) -> Option<RscId> {
-        let beside = |node| {
-            let node = match self.rscs[collective].kind {
-                Kind::Bundle => self.host_of(node),
-                _ => node,
-            };
-            self.instance_on(node, collective, role, current)
-        };
-        if let Some(node) = self.location(of, current) {
-            return beside(node);
+    /// Applies a colocation to an instance, with the primary's instance on its node as the primary.
+    pub(super) fn follow_partner(
+        &mut self,
+        instance: ResourceId,
+        collective: ResourceId,
+        colocation: &Colocation<'_>,
+    ) -> Score {
+        let any_role = Role::Unknown;
+        match self.assignment.instance_beside(
+            self.status,
+            instance,
+            collective,
+            any_role,
+            When::Planned,
+        ) {
+            Some(partner) => return self.apply_colocation(instance, partner, colocation),
+            None if colocation.must_be_together() => self.assign_to(instance, None),
+            None => {}
         }
-        let sorted = self.sorted_nodes(&self.rscs[of].allowed, None);
-        sorted.into_iter().find_map(|(node, _)| beside(node))
+        0
     }
 
-    /// Returns an unblocked instance that has `role` on `node`, either now (`current`) or as
-    /// planned. `Role::Unknown` matches any role.
-    pub(crate) fn instance_on(
-        &self,
-        node: NodeId,
-        collective: RscId,
-        role: Role,
-        current: bool,
-    ) -> Option<RscId> {
-        self.instances(collective).into_iter().find(|i| {
-            !self.is_any_blocked(*i)
-                && (role == Role::Unknown || self.role(*i, current) == role)
-                && self.location(*i, current) == Some(node)
-        })
-    }
-
-    /// Returns the instances of a clone, or the containers of a bundle.
-    pub(crate) fn instances(&self, collective: RscId) -> Vec<RscId> {
-        let r = &self.rscs[collective];
-        if r.kind == Kind::Bundle {
-            r.replicas.iter().map(|x| x.container).collect()
-        } else {
-            r.children.clone()
-        }
+    /// Applies a mandatory colocation that any of `instances` satisfies, unless it is blocked.
+    pub(super) fn limit_to_nodes_of(&mut self, dependent: ResourceId, instances: &[ResourceId]) {
+        let usable = instances
+            .iter()
+            .filter(|id| !self.status.is_any_blocked(self.cluster, **id));
+        let nodes: Vec<NodeId> = usable
+            .filter_map(|id| self.assignment.single_node(*id))
+            .collect();
+        self.scores_mut(dependent)
+            .ban_if(|node| !nodes.contains(&node));
     }
 }

@@ -3,223 +3,239 @@
 //! Running instances get the first chance to stay where they are, so that adding or losing a node
 //! doesn't restart the others.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use crate::arena::{NodeId, RscId};
+use super::Assigner;
+use super::inherited::Side;
+use crate::arena::{NodeId, ResourceId};
 use crate::cib::INFINITY;
 use crate::reason::Cause;
-use crate::state::{Role, Table, WorkingSet};
+use crate::state::{Role, Table};
 
-impl WorkingSet<'_> {
-    /// Assigns at most `max` instances, and at most `node_max` per node. A first pass keeps running
-    /// instances on their nodes, and a second pass places the others.
-    pub(super) fn distribute(
-        &mut self,
-        clone: RscId,
-        instances: &[RscId],
-        max: i32,
-        node_max: i32,
-    ) {
-        self.rscs[clone].counts.clear();
-        let nodes = self.rscs[clone].allowed.nodes();
-        let available = nodes.iter().filter(|n| self.available(**n)).count();
-        let available = i32::try_from(available).unwrap_or(i32::MAX);
-        let all = max < available;
-        let per_node = max.checked_div(available).unwrap_or(1).max(1);
-        let mut placed = 0;
-        for &instance in instances {
-            if placed >= max {
-                break;
-            }
-            let Some(node) = self.node_to_keep(clone, instance, per_node) else {
-                continue;
-            };
-            let kept = if self.rules.clone_instances_stay() {
-                self.keep_instance(clone, instance, node, node_max, max - placed)
+struct Distribution<'d, 'w, 'c> {
+    assigner: &'d mut Assigner<'w, 'c>,
+    /// The clone or bundle.
+    whole: ResourceId,
+    node_max: i32,
+    /// True if there are fewer instances than available nodes.
+    is_selective: bool,
+    /// The number of instances placed on each node so far.
+    counts: BTreeMap<NodeId, i32>,
+}
+
+/// Assigns at most `max` of `instances`, and at most `node_max` per node.
+pub(super) fn distribute(
+    assigner: &mut Assigner<'_, '_>,
+    whole: ResourceId,
+    instances: &[ResourceId],
+    max: i32,
+    node_max: i32,
+) {
+    let nodes = assigner.scores(whole).nodes();
+    let available = nodes
+        .filter(|node| assigner.status[*node].is_available())
+        .count();
+    let available = i32::try_from(available).unwrap_or(i32::MAX);
+    // A node only keeps its even share at first, so that a node which has come back gets its own.
+    let share = max.checked_div(available).unwrap_or(1).max(1);
+    let instances_stay = assigner.cluster.release.clone_instances_stay();
+    let mut distribution = Distribution {
+        assigner,
+        whole,
+        node_max,
+        is_selective: max < available,
+        counts: BTreeMap::new(),
+    };
+    let mut left = max;
+    for &instance in instances {
+        if let Some(node) = distribution
+            .node_to_keep(instance, share)
+            .filter(|_| left > 0)
+        {
+            let is_kept = if instances_stay {
+                distribution.keep(instance, node, left)
             } else {
-                self.place_instance(clone, instance, Some(node), all, node_max)
+                distribution.place(instance, Some(node))
             };
-            placed += i32::from(kept);
+            left -= i32::from(is_kept);
         }
-        for &instance in instances {
-            if !self.rscs[instance].awaits_assignment {
-                continue;
-            }
-            if placed >= max {
-                self.with_cause(
-                    instance,
-                    |_| Cause::CloneMax,
-                    |c| c.ban_everywhere(instance),
-                );
-            } else if self.place_instance(clone, instance, None, all, node_max) {
-                placed += 1;
-            }
+    }
+    for &instance in instances {
+        if !distribution.assigner.progress[instance].awaits_assignment {
+            continue;
         }
+        if left > 0 {
+            left -= i32::from(distribution.place(instance, None));
+        } else {
+            distribution.leave_out(instance);
+        }
+    }
+}
+
+impl Distribution<'_, '_, '_> {
+    fn count(&self, node: NodeId) -> i32 {
+        self.counts.get(&node).copied().unwrap_or(0)
+    }
+
+    fn add_count(&mut self, node: NodeId) {
+        *self.counts.entry(node).or_insert(0) += 1;
     }
 
     /// Returns the node on which a healthy instance runs, unless that node is unavailable or
     /// already has `share` instances.
-    fn node_to_keep(&self, clone: RscId, instance: RscId, share: i32) -> Option<NodeId> {
-        let r = &self.rscs[instance];
-        if r.running_on.is_empty() || !r.awaits_assignment || r.failed {
-            return None;
-        }
-        let node = self.current_node(instance)?;
-        let whole = &self.rscs[clone];
-        let count = whole.counts.get(&node).copied().unwrap_or(0);
-        (self.available(node) && whole.allowed.get(node).is_some() && count < share).then_some(node)
+    fn node_to_keep(&self, instance: ResourceId, share: i32) -> Option<NodeId> {
+        let assigner = &*self.assigner;
+        let node = assigner.status.current_node(assigner.cluster, instance)?;
+        let may_stay = assigner.progress[instance].awaits_assignment
+            && !assigner.status[instance].failed
+            && assigner.status[node].is_available()
+            && assigner.scores(self.whole).contains(node);
+        (may_stay && self.count(node) < share).then_some(node)
     }
 
     /// Tries to keep an instance on `node`, and returns true if it stays. `left` is the number of
     /// instances that may still be placed. The instance has to leave if nodes that it prefers can
     /// take all of them.
-    fn keep_instance(
-        &mut self,
-        clone: RscId,
-        instance: RscId,
-        node: NodeId,
-        node_max: i32,
-        left: i32,
-    ) -> bool {
-        let allowed = self.rscs[instance].allowed.get(node);
-        if allowed.is_none_or(|score| score < 0) || self.rscs[instance].being_assigned {
+    fn keep(&mut self, instance: ResourceId, node: NodeId, left: i32) -> bool {
+        if !self.assigner.scores(instance).allows(node) || !self.assigner.is_due(instance) {
             return false;
         }
-        let parts = [&[instance][..], &self.rscs[instance].children].concat();
-        let tables = parts.iter().map(|part| self.rscs[*part].allowed.clone());
-        let tables: Vec<Table> = tables.collect();
-        let counts = self.rscs[clone].counts.clone();
+        let members = self.assigner.cluster[instance].children.iter().copied();
+        let parts = [instance].into_iter().chain(members);
+        let tables: Vec<(ResourceId, Table)> = parts
+            .map(|part| (part, self.assigner.scores(part).clone()))
+            .collect();
+        let counts = self.counts.clone();
         let mut stays = false;
         // Assign the instance tentatively. If it chooses another node, count one instance there,
         // undo the assignment, and try again.
         for _ in 0..left {
-            let mark = self.reasons_mark();
-            self.ban_full_instances(clone, instance, node_max);
-            self.tentative = true;
-            let chosen = self.assign(instance, Some(node));
-            self.tentative = false;
+            let mark = self.assigner.assignment.scores.mark();
+            self.ban_unusable_nodes(instance);
+            self.assigner.tentative = true;
+            let chosen = self.assigner.assign(instance, Some(node));
+            self.assigner.tentative = false;
             stays = chosen == Some(node);
             if stays {
                 break;
             }
-            for (part, table) in parts.iter().zip(&tables) {
-                self.rscs[*part].allowed = table.clone();
-                self.discard_reasons(mark, *part);
+            for (part, table) in &tables {
+                self.assigner
+                    .assignment
+                    .scores
+                    .restore(*part, table.clone(), mark);
                 // If the instance found no node, its members are skipped.
                 if chosen.is_some() || *part == instance {
-                    self.unassign(*part);
-                    self.rscs[*part].awaits_assignment = true;
+                    self.assigner.unassign(*part);
                 }
             }
-            let Some(chosen) = chosen else {
-                break;
-            };
-            *self.rscs[clone].counts.entry(chosen).or_insert(0) += 1;
+            let Some(chosen) = chosen else { break };
+            self.add_count(chosen);
         }
-        self.rscs[clone].counts = counts;
+        self.counts = counts;
         if stays {
-            *self.rscs[clone].counts.entry(node).or_insert(0) += 1;
+            self.add_count(node);
         }
         stays
     }
 
-    /// Assigns an instance, and returns true if it got a node. With `prefer`, the assignment is
+    /// Assigns an instance, and returns true if it got a node. With `only`, the assignment is
     /// undone unless it chose that node.
-    fn place_instance(
-        &mut self,
-        clone: RscId,
-        instance: RscId,
-        prefer: Option<NodeId>,
-        all: bool,
-        node_max: i32,
-    ) -> bool {
-        if !self.rscs[instance].awaits_assignment {
-            return self.location(instance, false).is_some();
-        }
-        if self.rscs[instance].being_assigned {
+    fn place(&mut self, instance: ResourceId, only: Option<NodeId>) -> bool {
+        if !self.assigner.is_due(instance) {
             return false;
         }
-        if !self.rules.colocations_are_inherited() {
-            self.inherit_colocations(clone, instance, all);
+        if !self.assigner.cluster.release.colocations_are_inherited() {
+            self.copy_colocations(instance);
         }
-        if let Some(node) = prefer
-            && self.rscs[instance].allowed.get(node).is_none_or(|s| s < 0)
-        {
+        if only.is_some_and(|node| !self.assigner.scores(instance).allows(node)) {
             return false;
         }
-        self.ban_full_instances(clone, instance, node_max);
-        let mark = self.reasons_mark();
-        let backup = self.rscs[instance].allowed.clone();
-        let chosen = self.assign(instance, prefer);
-        if let (Some(node), Some(wanted)) = (chosen, prefer)
-            && node != wanted
-        {
-            self.restore(instance, backup);
-            self.discard_reasons(mark, instance);
+        self.ban_unusable_nodes(instance);
+        let assigner = &mut *self.assigner;
+        let (mark, table) = (
+            assigner.assignment.scores.mark(),
+            assigner.scores(instance).clone(),
+        );
+        let Some(chosen) = assigner.assign(instance, only) else {
             return false;
+        };
+        if only.is_none_or(|node| node == chosen) {
+            self.add_count(chosen);
+            return true;
         }
-        if let Some(node) = chosen {
-            *self.rscs[clone].counts.entry(node).or_insert(0) += 1;
-        }
-        chosen.is_some()
-    }
-
-    /// Undoes the assignment of an instance by restoring its scores. The members of a group
-    /// instance keep their nodes.
-    fn restore(&mut self, instance: RscId, table: Table) {
-        self.rscs[instance].allowed = table;
-        if !self.rscs[instance].is_primitive() {
-            return;
-        }
-        self.unassign(instance);
-        self.rscs[instance].awaits_assignment = true;
-        if self.rscs[instance].next_role == Role::Stopped {
-            self.rscs[instance].next_role = self.target_role(instance).unwrap_or(Role::Unknown);
-        }
-    }
-
-    /// Copies the clone's colocations to an instance. Unless `all` is set, which means that some
-    /// nodes get no instance, positive preferences are left out.
-    fn inherit_colocations(&mut self, clone: RscId, instance: RscId, all: bool) {
-        for id in self.rscs[clone].as_dependent.clone() {
-            let score = self.colocations[id].score;
-            if all || !(0..INFINITY).contains(&score) {
-                self.insert_this_with(instance, id);
+        assigner.assignment.scores.restore(instance, table, mark);
+        // Pacemaker 2.1.5 doesn't undo the assignment of a group instance.
+        if assigner.cluster[instance].is_primitive() {
+            assigner.unassign(instance);
+            if assigner.status[instance].next_role == Role::Stopped {
+                let target = assigner.cluster.target_role(instance);
+                assigner
+                    .status
+                    .set_next_role(instance, target.unwrap_or(Role::Unknown));
             }
         }
-        for id in self.rscs[clone].as_primary.clone() {
-            let c = &self.colocations[id];
-            if self.has_influence(c, Some(instance)) && (all || c.score < 0) {
-                self.insert_with_this(instance, id);
+        false
+    }
+
+    /// Bans an instance for which `clone-max` leaves no room.
+    fn leave_out(&mut self, instance: ResourceId) {
+        let (cluster, assignment) = (self.assigner.cluster, &mut self.assigner.assignment);
+        assignment.scores.with_cause(
+            cluster,
+            instance,
+            || Cause::CloneMax,
+            |scores| {
+                scores.ban_everywhere(cluster, instance);
+            },
+        );
+        // The members of a group instance may still have their nodes from a trial in `keep`.
+        cluster.visit_primitives(instance, &mut |member| assignment.forget_node(member));
+    }
+
+    /// Copies the clone's colocations to an instance. If every node gets an instance anyway, a
+    /// preference for some nodes would only shuffle the instances, so it is left out.
+    fn copy_colocations(&mut self, instance: ResourceId) {
+        let assigner = &mut *self.assigner;
+        for colocation in assigner.progress[self.whole].as_dependent.clone() {
+            if self.is_selective || !(0..INFINITY).contains(&colocation.score) {
+                assigner.attach(instance, Side::Dependent, colocation);
+            }
+        }
+        for colocation in assigner.progress[self.whole].as_primary.clone() {
+            let counts = self.is_selective || colocation.score < 0;
+            if counts && assigner.has_influence(&colocation, instance) {
+                assigner.attach(instance, Side::Primary, colocation);
             }
         }
     }
 
-    /// Bans nodes that have enough instances, or where the clone is not allowed.
-    fn ban_full_instances(&mut self, clone: RscId, instance: RscId, node_max: i32) {
-        for node in self.rscs[instance].allowed.nodes() {
-            let parent = self.rscs[clone].allowed.get(node);
-            let count = self.rscs[clone].counts.get(&node).copied().unwrap_or(0);
-            let cause = match parent {
-                _ if !self.available(node) => Cause::Unavailable,
-                _ if self.rscs[instance].orphan => Cause::CloneMax,
-                None => Cause::Clone,
-                Some(score) if score < 0 => Cause::Clone,
-                Some(_) if count >= node_max => Cause::CloneNodeMax,
-                Some(_) => continue,
+    /// Bans the nodes that have enough instances, or where the clone is not allowed.
+    fn ban_unusable_nodes(&mut self, instance: ResourceId) {
+        let cluster = self.assigner.cluster;
+        for node in self.assigner.scores(instance).nodes().collect::<Vec<_>>() {
+            let cause = if !self.assigner.status[node].is_available() {
+                Cause::Unavailable
+            } else if cluster[instance].orphan {
+                Cause::CloneMax
+            } else if !self.assigner.scores(self.whole).allows(node) {
+                Cause::Clone
+            } else if self.count(node) >= self.node_max {
+                Cause::CloneNodeMax
+            } else {
+                continue;
             };
-            self.with_cause(
+            self.assigner.assignment.scores.with_cause(
+                cluster,
                 instance,
-                |_| cause,
-                |c| c.add_if_present(instance, node, -INFINITY),
+                || cause,
+                |scores| {
+                    for &part in cluster[instance].children.iter().chain([&instance]) {
+                        scores[part].add(node, -INFINITY);
+                    }
+                },
             );
         }
-    }
-
-    fn add_if_present(&mut self, rsc: RscId, node: NodeId, by: i32) {
-        for c in self.children(rsc) {
-            self.add_if_present(c, node, by);
-        }
-        self.rscs[rsc].allowed.add(node, by);
     }
 }

@@ -1,145 +1,147 @@
 //! Collects the colocations that apply to a resource.
 //!
 //! In Pacemaker 3, these include the colocations of its group, clone or bundle, and of the other
-//! members of its group. The list is sorted, because the result of an assignment depends on the
+//! members of its group. The lists are sorted, because the result of an assignment depends on the
 //! order in which colocations are applied.
 
 use alloc::vec::Vec;
-use core::cmp::Ordering;
+use core::cmp::Reverse;
 
-use crate::arena::{ColocationId, RscId};
-use crate::cib::INFINITY;
-use crate::state::{Kind, WorkingSet};
+use super::Assigner;
+use crate::arena::ResourceId;
+use crate::constraint::Colocation;
+use crate::state::ResourceKind;
 
 /// The side of a colocation on which a resource is.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Side {
-    /// The resource follows the other one, and is placed after it.
+pub(super) enum Side {
     Dependent,
-    /// The resource is placed first, and the other one follows it.
     Primary,
 }
 
-impl WorkingSet<'_> {
-    /// Returns the colocations in which the resource is on this `side`, in the order in which they
-    /// are applied.
-    pub(crate) fn colocations_of(&self, rsc: RscId, side: Side) -> Vec<ColocationId> {
-        let own = self.own_colocations(rsc, side);
-        if !self.rules.colocations_are_inherited() {
-            return own.to_vec();
+impl<'c> Assigner<'_, 'c> {
+    /// Returns the colocations in which the resource follows another resource.
+    pub(super) fn as_dependent(&self, resource: ResourceId) -> Vec<Colocation<'c>> {
+        self.colocations_of(resource, Side::Dependent)
+    }
+
+    /// Returns the colocations in which another resource follows this resource.
+    pub(super) fn as_primary(&self, resource: ResourceId) -> Vec<Colocation<'c>> {
+        self.colocations_of(resource, Side::Primary)
+    }
+
+    pub(super) fn add_colocation(&mut self, colocation: Colocation<'c>) {
+        self.attach(colocation.dependent, Side::Dependent, colocation);
+        self.attach(colocation.primary, Side::Primary, colocation);
+    }
+
+    /// Makes a colocation apply to `resource`, which needn't be one of its two resources.
+    pub(super) fn attach(&mut self, resource: ResourceId, side: Side, colocation: Colocation<'c>) {
+        let index = self.sorted_index(self.own_colocations(resource, side), side, &colocation);
+        let progress = &mut self.progress[resource];
+        match side {
+            Side::Dependent => progress.as_dependent.insert(index, colocation),
+            Side::Primary => progress.as_primary.insert(index, colocation),
+        }
+    }
+
+    fn colocations_of(&self, resource: ResourceId, side: Side) -> Vec<Colocation<'c>> {
+        // Pacemaker 2.1.5 copies the colocations of a group or clone to its parts instead, when it
+        // assigns that group or clone.
+        if !self.cluster.release.colocations_are_inherited() {
+            return self.own_colocations(resource, side).to_vec();
         }
         let mut list = Vec::new();
-        self.inherit(rsc, rsc, side, &mut list);
+        self.inherit(resource, resource, side, &mut list);
         list
     }
 
-    fn own_colocations(&self, rsc: RscId, side: Side) -> &[ColocationId] {
+    fn own_colocations(&self, resource: ResourceId, side: Side) -> &[Colocation<'c>] {
         match side {
-            Side::Dependent => &self.rscs[rsc].as_dependent,
-            Side::Primary => &self.rscs[rsc].as_primary,
+            Side::Dependent => &self.progress[resource].as_dependent,
+            Side::Primary => &self.progress[resource].as_primary,
         }
     }
 
-    /// Adds to `list` the colocations that `heir` inherits from `rsc`, which is `heir` itself, one
-    /// of its ancestors, or a member of its group.
-    fn inherit(&self, rsc: RscId, heir: RscId, side: Side, list: &mut Vec<ColocationId>) {
-        let r = &self.rscs[rsc];
-        let own = self.own_colocations(rsc, side);
-        match r.kind {
-            Kind::Primitive if rsc != heir => {
-                // Only configured colocations are inherited from another member, not the implicit
-                // ones within the group.
-                let configured = |id: &&ColocationId| self.colocations[**id].id.is_some();
-                for id in own.iter().filter(configured) {
-                    self.insert(list, *id, side);
+    /// Adds to `list` the colocations that `heir` inherits from `source`, which is `heir` itself,
+    /// one of its ancestors, or a member of its group.
+    fn inherit(
+        &self,
+        source: ResourceId,
+        heir: ResourceId,
+        side: Side,
+        list: &mut Vec<Colocation<'c>>,
+    ) {
+        let config = &self.cluster[source];
+        let own = self.own_colocations(source, side);
+        let mut insert_if = |wanted: fn(&Colocation<'c>) -> bool| {
+            for colocation in own.iter().filter(|colocation| wanted(colocation)) {
+                list.insert(self.sorted_index(list, side, colocation), *colocation);
+            }
+        };
+        // A group follows others through its first member, and is followed through its last.
+        let end = match side {
+            Side::Dependent => config.children.first(),
+            Side::Primary => config.children.last(),
+        };
+        match config.kind() {
+            _ if source == heir => {}
+            // Only configured colocations are inherited from another member, not the implied
+            // colocations within the group.
+            ResourceKind::Primitive => return insert_if(|colocation| colocation.id.is_some()),
+            ResourceKind::Group if end != Some(&heir) => {
+                if side == Side::Dependent && self.follows_unmanaged(source, heir) {
+                    insert_if(Colocation::must_be_together);
                 }
                 return;
             }
-            Kind::Group if rsc != heir && self.end_of(rsc, side) != Some(heir) => {
-                if side == Side::Dependent && self.follows_unmanaged(rsc, heir) {
-                    let mandatory = |id: &&ColocationId| self.colocations[**id].score >= INFINITY;
-                    for id in own.iter().filter(mandatory) {
-                        self.insert(list, *id, side);
-                    }
-                }
-                return;
-            }
-            Kind::Bundle if rsc != heir && !self.stands_for_bundle(rsc, heir) => return,
+            ResourceKind::Bundle if !self.stands_for_bundle(source, heir) => return,
             _ => {}
         }
+        // Inserting would reverse colocations of equal importance.
         if list.is_empty() {
             list.extend(own);
         } else {
-            for id in own {
-                self.insert(list, *id, side);
+            for colocation in own {
+                list.insert(self.sorted_index(list, side, colocation), *colocation);
             }
         }
-        if let Some(parent) = r.parent {
+        if let Some(parent) = config.parent {
             self.inherit(parent, heir, side, list);
         }
-        if r.kind == Kind::Group && r.group_colocated {
-            for member in r.children.iter().filter(|m| **m != heir) {
-                self.inherit(*member, heir, side, list);
+        if config.group_options().colocated {
+            for &member in config.children.iter().filter(|member| **member != heir) {
+                self.inherit(member, heir, side, list);
             }
-        }
-    }
-
-    /// Returns the member that represents its group in a colocation: the first member if the group
-    /// is the dependent, and the last if it is the primary.
-    fn end_of(&self, group: RscId, side: Side) -> Option<RscId> {
-        let members = &self.rscs[group].children;
-        match side {
-            Side::Dependent => members.first().copied(),
-            Side::Primary => members.last().copied(),
         }
     }
 
     /// Returns true if a member before `member` is unmanaged. An unmanaged member can't move, so it
     /// can't pass the group's colocations on to the later members.
-    fn follows_unmanaged(&self, group: RscId, member: RscId) -> bool {
-        let members = self.rscs[group].children.iter();
-        let mut earlier = members.take_while(|m| **m != member);
-        earlier.any(|m| !self.rscs[*m].managed)
+    fn follows_unmanaged(&self, group: ResourceId, member: ResourceId) -> bool {
+        let members = self.cluster[group].children.iter();
+        let mut earlier = members.take_while(|other| **other != member);
+        earlier.any(|other| !self.status[*other].managed)
     }
 
-    /// Returns true if `rsc` inherits the bundle's colocations. The containers always do, and the
-    /// resource inside does while its roles are being chosen.
-    fn stands_for_bundle(&self, bundle: RscId, rsc: RscId) -> bool {
-        let r = &self.rscs[bundle];
-        if r.replicas.iter().any(|replica| replica.container == rsc) {
-            return true;
-        }
-        let inside = self.contained(bundle);
-        let Some(clone) = inside.filter(|c| self.rscs[*c].promotable) else {
-            return false;
+    /// Returns where a colocation belongs in a list that is sorted by the importance of the
+    /// resource on the other side: by priority, and then bundles and clones before groups and
+    /// primitives.
+    fn sorted_index(&self, list: &[Colocation<'_>], side: Side, new: &Colocation<'_>) -> usize {
+        let key = |colocation: &Colocation<'_>| {
+            let other = match side {
+                Side::Dependent => colocation.primary,
+                Side::Primary => colocation.dependent,
+            };
+            let config = &self.cluster[other];
+            let importance = (
+                self.progress[other].priority,
+                config.kind(),
+                config.is_promotable(),
+            );
+            (Reverse(importance), &config.id)
         };
-        if rsc == clone {
-            let data = self.rscs[clone].clone.as_ref();
-            return data.is_some_and(|data| data.roles_begun);
-        }
-        self.rscs[rsc].parent == Some(clone) && !self.rscs[rsc].awaits_assignment
-    }
-
-    /// Inserts a colocation into a list that is sorted by the importance of the resource on the
-    /// other side.
-    pub(super) fn insert(&self, list: &mut Vec<ColocationId>, id: ColocationId, side: Side) {
-        let other = |id: ColocationId| match side {
-            Side::Dependent => self.colocations[id].primary,
-            Side::Primary => self.colocations[id].dependent,
-        };
-        let new = other(id);
-        let at = list.partition_point(|c| self.by_importance(other(*c), new) == Ordering::Less);
-        list.insert(at, id);
-    }
-
-    /// Orders resources by descending priority. Among equals, bundles and clones come before groups
-    /// and primitives.
-    fn by_importance(&self, a: RscId, b: RscId) -> Ordering {
-        let (x, y) = (&self.rscs[a], &self.rscs[b]);
-        y.priority
-            .cmp(&x.priority)
-            .then(y.kind.cmp(&x.kind))
-            .then(y.promotable.cmp(&x.promotable))
-            .then_with(|| x.id.cmp(&y.id))
+        let new = key(new);
+        list.partition_point(|colocation| key(colocation) < new)
     }
 }

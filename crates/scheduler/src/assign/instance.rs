@@ -4,135 +4,93 @@
 //! instances on good nodes therefore come first.
 
 use alloc::vec::Vec;
-use core::cmp::Ordering;
+use core::cmp::{Ordering, Reverse};
 
-use super::inherited::Side;
-use super::preferences::{MergeOptions, PreferencePath};
-use crate::arena::{NodeId, RscId};
+use super::Assigner;
+use super::preferences::Merge;
+use crate::arena::{NodeId, ResourceId};
+use crate::cib::value::leading_integer;
 use crate::cib::{INFINITY, Score};
 use crate::sort::merge_sort;
-use crate::state::{Table, WorkingSet};
+use crate::state::Table;
 
-impl WorkingSet<'_> {
-    pub(super) fn sort_instances(&mut self, clone: RscId) {
-        let children = core::mem::take(&mut self.rscs[clone].children);
-        self.rscs[clone].children = self.sorted_instances(clone, children);
-    }
-
-    pub(super) fn sorted_instances(
-        &mut self,
-        whole: RscId,
-        mut instances: Vec<RscId>,
-    ) -> Vec<RscId> {
-        merge_sort(&mut instances, &mut |a, b| {
-            self.compare_instances(whole, a, b)
+impl Assigner<'_, '_> {
+    pub(super) fn sorted_instances(&mut self, whole: ResourceId) -> Vec<ResourceId> {
+        let mut instances = self.assignment.instances(whole);
+        merge_sort(&mut instances, &mut |one, other| {
+            self.compare_instances(whole, one, other)
         });
         instances
     }
 
     /// Orders the instance first that has the better claim to keep running.
-    pub(super) fn compare_instances(&mut self, clone: RscId, a: RscId, b: RscId) -> Ordering {
-        let active = |r: RscId| self.rscs[r].running_on.len();
-        let (m, n) = (active(a), active(b));
-        if m > 0 && n > 0 && m != n {
-            return m.cmp(&n);
-        }
-        let allowed = |r: RscId| {
-            let node = self.current_node(r);
-            let ok = node.is_none_or(|n| self.rscs[r].allowed.get(n).is_some_and(|s| s >= 0));
-            (node.filter(|_| ok), ok)
-        };
-        let ((x, ok_a), (y, ok_b)) = (allowed(a), allowed(b));
-        let order = ok_b
-            .cmp(&ok_a)
-            .then_with(|| self.rscs[b].priority.cmp(&self.rscs[a].priority));
-        if order != Ordering::Equal {
-            return order;
-        }
-        let (x, y) = match (x, y) {
-            (None, None) => return Ordering::Equal,
-            (None, Some(_)) => return Ordering::Greater,
-            (Some(_), None) => return Ordering::Less,
-            (Some(x), Some(y)) => (x, y),
-        };
-        self.compare_places(clone, (a, x), (b, y))
-    }
-
-    /// Compares two instances that are active on nodes where they may stay.
-    fn compare_places(
+    pub(super) fn compare_instances(
         &mut self,
-        clone: RscId,
-        (a, x): (RscId, NodeId),
-        (b, y): (RscId, NodeId),
+        whole: ResourceId,
+        one: ResourceId,
+        other: ResourceId,
     ) -> Ordering {
-        let up = self.available(y).cmp(&self.available(x));
-        if up != Ordering::Equal {
-            return up;
+        let cluster = self.cluster;
+        // An instance that is active on several nodes must restart anyway.
+        let [one_count, other_count] = [one, other].map(|id| self.status[id].running_on.len());
+        if one_count > 0 && other_count > 0 && one_count != other_count {
+            return one_count.cmp(&other_count);
         }
-        let in_table = |n: NodeId| self.rscs[clone].allowed.get(n).is_some();
-        let there = in_table(y).cmp(&in_table(x));
-        if there != Ordering::Equal {
-            return there;
+        // In each key, false and the lower number come first.
+        let [(one_key, one_node), (other_key, other_node)] = [one, other].map(|instance| {
+            let current = self.status.current_node(cluster, instance);
+            let node = current.filter(|node| self.scores(instance).allows(*node));
+            let key = (
+                current != node,
+                Reverse(self.progress[instance].priority),
+                node.is_none(),
+                node.is_some_and(|node| !self.status[node].is_available()),
+            );
+            let node = node.filter(|node| self.scores(whole).contains(*node));
+            let has_failed = || {
+                self.status
+                    .any_within(cluster, instance, |status| status.failed)
+            };
+            ((key, node.is_none(), node.is_some() && has_failed()), node)
+        });
+        match (one_key.cmp(&other_key), one_node.zip(other_node)) {
+            // Both may stay where they are, so the better node decides.
+            (Ordering::Equal, Some((one_node, other_node))) => {
+                let one_score = self.colocation_score(whole, one, one_node);
+                let other_score = self.colocation_score(whole, other, other_node);
+                let by_number = || number(&cluster[one].id).cmp(&number(&cluster[other].id));
+                other_score.cmp(&one_score).then_with(by_number)
+            }
+            (order, _) => order,
         }
-        if !in_table(x) {
-            return Ordering::Equal;
-        }
-        let count = |n: NodeId| self.rscs[clone].counts.get(&n).copied().unwrap_or(0);
-        let order = count(x)
-            .cmp(&count(y))
-            .then_with(|| self.did_fail(a).cmp(&self.did_fail(b)));
-        if order != Ordering::Equal {
-            return order;
-        }
-        let (s, t) = (
-            self.colocation_score(clone, a, x),
-            self.colocation_score(clone, b, y),
-        );
-        t.cmp(&s)
-            .then_with(|| number(&self.rscs[a].id).cmp(&number(&self.rscs[b].id)))
-    }
-
-    fn did_fail(&self, rsc: RscId) -> bool {
-        self.rscs[rsc].failed || self.rscs[rsc].children.iter().any(|c| self.did_fail(*c))
     }
 
     /// Returns the score that the clone's colocations give to an instance's node.
-    fn colocation_score(&mut self, clone: RscId, instance: RscId, node: NodeId) -> Score {
-        let holder = if self.rules.colocations_are_inherited() {
-            instance
-        } else {
-            clone
-        };
-        let with = self.colocations_of(holder, Side::Dependent);
-        let dependents = self.colocations_of(holder, Side::Primary);
-        if with.is_empty() && dependents.is_empty() {
+    fn colocation_score(&mut self, whole: ResourceId, instance: ResourceId, node: NodeId) -> Score {
+        let inherits = self.cluster.release.colocations_are_inherited();
+        let holder = if inherits { instance } else { whole };
+        let (as_dependent, as_primary) = (self.as_dependent(holder), self.as_primary(holder));
+        if as_dependent.is_empty() && as_primary.is_empty() {
             return 0;
         }
-        let mut table = Table::filled(self.nodes.len(), crate::state::ABSENT);
+        let mut table = Table::default();
         table.set(node, 0);
-        for id in with {
-            let c = &self.colocations[id];
-            let path = PreferencePath::new(id, c.score, MergeOptions::default());
-            self.add_preferences(c.primary, &mut table, path);
+        for colocation in as_dependent {
+            self.add_preferences(colocation.primary, &mut table, Merge::new(colocation));
         }
-        for id in dependents {
-            let c = &self.colocations[id];
-            if !self.has_influence(c, Some(instance)) {
-                continue;
+        for colocation in as_primary {
+            if self.has_influence(&colocation, instance) {
+                let mut merge = Merge::new(colocation);
+                merge.nonnegative = true;
+                self.add_preferences(colocation.dependent, &mut table, merge);
             }
-            let options = MergeOptions {
-                nonnegative: true,
-                revocable: false,
-            };
-            let path = PreferencePath::new(id, c.score, options);
-            self.add_preferences(c.dependent, &mut table, path);
         }
         table.get(node).unwrap_or(-INFINITY)
     }
 }
 
-/// Returns the number of an instance.
+/// Returns the number at the end of the id of an instance or a container.
 fn number(id: &str) -> i64 {
     let digits = id.rsplit_once(|c: char| !c.is_ascii_digit());
-    digits.map_or(0, |(_, n)| crate::cib::value::leading_integer(n))
+    digits.map_or(0, |(_, digits)| leading_integer(digits))
 }

@@ -1,19 +1,31 @@
-//! Chooses a node and a role for every resource.
+//! Stage 3: chooses a node and a role for every resource.
 //!
-//! Each resource has a table of scores, one per allowed node. Locations, stickiness and failures
-//! set the initial scores. Colocations then adjust them: a colocation's primary is placed first,
-//! and its dependent follows. The node with the highest score wins, and a node with a negative
-//! score is never used.
+//! Each resource has a table of scores, one per allowed node. The node with the highest score wins,
+//! and a node with a negative score is never used. A primitive's scores come about in this order:
+//!
+//! | Part of the score | [`Cause`] | Module |
+//! |---|---|---|
+//! | failures in the history | `Failure`, `OnFail` | `state::read::history`, in stage 1 |
+//! | tickets, locks, locations, health | `Ticket`, `Location`, … | `initial` |
+//! | stickiness, fail counts | `Stickiness`, `MigrationThreshold` | `initial` |
+//! | the limits of its clone | `CloneMax`, `CloneNodeMax` | `distribution` |
+//! | where its primaries were placed | `ColocatedWith` | `colocation` |
+//! | what its dependents prefer | `DependentPreference` | `preferences` |
+//! | lack of capacity | `Capacity` | `utilization` |
+//!
+//! `Assigner::assign_primitive` in the module `primitive` applies the last three, and then has the
+//! module `pick` choose the node.
 
-mod base;
+mod assignment;
 mod bundle;
 mod clone;
 mod colocation;
 mod distribution;
 mod group;
 mod hash_order;
-mod health;
+mod implied;
 mod inherited;
+mod initial;
 mod instance;
 mod pick;
 mod preferences;
@@ -21,49 +33,156 @@ mod primitive;
 mod promotable;
 mod utilization;
 
-pub(crate) use inherited::Side;
-
 use alloc::vec::Vec;
 
-use crate::arena::{NodeId, RscId};
-use crate::state::{Kind, PlacementStrategy, WorkingSet};
+use crate::arena::{Arena, NodeId, ResourceId};
+use crate::cib::Score;
+use crate::constraint::{Colocation, Constraints};
+use crate::reason::Cause;
+use crate::state::{Actions, Cluster, PlacementStrategy, ResourceKind, Scores, Status, Table};
+pub(crate) use assignment::{Assignment, When};
+pub(crate) use initial::initial_scores;
 
-impl WorkingSet<'_> {
-    /// Assigns all resources: remote connections first, then by priority.
-    pub(crate) fn assign_all(&mut self) {
-        if self.config.strategy != PlacementStrategy::Default {
+/// Assigns all resources, beginning with the result of [`initial_scores`].
+///
+/// `actions` only tells which fail counts are about to be cleared. `status` gets each resource's
+/// next role, and the state of remote nodes, which follows the assignment of their connections.
+pub(crate) fn assign<'c>(
+    cluster: &'c Cluster<'c>,
+    constraints: &Constraints<'c>,
+    actions: &Actions,
+    scores: Scores,
+    status: &mut Status,
+) -> Assignment<'c> {
+    let progress = cluster.resources.values().map(|resource| Progress {
+        awaits_assignment: true,
+        priority: resource.priority,
+        ..Progress::default()
+    });
+    let mut assigner = Assigner {
+        cluster,
+        constraints,
+        actions,
+        status,
+        assignment: Assignment::new(cluster, scores),
+        progress: progress.collect(),
+        tentative: false,
+    };
+    for &colocation in &constraints.colocations {
+        assigner.add_colocation(colocation);
+    }
+    assigner.add_implied_constraints();
+    assigner.assign_all();
+    assigner.finish()
+}
+
+/// The stage at work. Only its `assignment` outlives the stage.
+struct Assigner<'w, 'c> {
+    cluster: &'c Cluster<'c>,
+    constraints: &'w Constraints<'c>,
+    actions: &'w Actions,
+    status: &'w mut Status,
+    assignment: Assignment<'c>,
+    progress: Arena<ResourceId, Progress<'c>>,
+    /// True while an assignment is only a trial that may be undone. A resource that finds no node
+    /// isn't marked as stopped then.
+    tentative: bool,
+}
+
+/// The scratch state for one resource.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "the recursions that they guard overlap"
+)]
+#[derive(Default)]
+struct Progress<'c> {
+    /// True until the resource has been assigned to a node, or to none.
+    awaits_assignment: bool,
+    /// True while the resource is being assigned. This breaks cycles of colocations.
+    being_assigned: bool,
+    /// True while the resource's preferences are being added to another's scores. This breaks
+    /// cycles of colocations.
+    being_merged: bool,
+    /// For a promotable clone: true once the choice of the instances to promote has begun.
+    choosing_roles: bool,
+    /// The meta attribute `priority`. An instance of a promotable clone replaces it by its
+    /// priority for promotion.
+    priority: Score,
+    /// The key by which the instances of a promotable clone are sorted. The highest are promoted.
+    promotion_rank: Score,
+    /// The score of the assigned node when it was chosen.
+    chosen_score: Score,
+    /// The colocations in which this resource is the dependent, in the order of evaluation.
+    as_dependent: Vec<Colocation<'c>>,
+    /// The colocations in which this resource is the primary, in the order of evaluation.
+    as_primary: Vec<Colocation<'c>>,
+}
+
+impl<'c> Assigner<'_, 'c> {
+    fn assign_all(&mut self) {
+        if self.cluster.config.strategy != PlacementStrategy::Default {
             self.sort_by_scores();
         }
-        let top: Vec<RscId> = self.top.clone();
-        if self.have_remote_nodes {
-            for &rsc in &top {
-                if self.is_connection(rsc) {
-                    let target = self.rscs[rsc].migrating.map(|(_, target)| target);
-                    self.assign(rsc, target);
-                }
-            }
+        // Whether a remote node can run resources depends on its connection, so those come first.
+        let order = self.assignment.order.iter().copied();
+        let (connections, others): (Vec<_>, Vec<_>) =
+            order.partition(|resource| self.cluster[*resource].is_connection());
+        for connection in connections {
+            let migration = self.status[connection].migration;
+            self.assign(connection, migration.map(|migration| migration.target));
         }
-        for &rsc in &top {
-            if !self.is_connection(rsc) {
-                self.assign(rsc, None);
-            }
+        for resource in others {
+            self.assign(resource, None);
         }
     }
 
-    /// Assigns a resource of any kind, after those it depends on. Returns its node, if it has a
-    /// single one.
-    pub(crate) fn assign(&mut self, rsc: RscId, prefer: Option<NodeId>) -> Option<NodeId> {
-        match self.rscs[rsc].kind {
-            Kind::Primitive => self.assign_primitive(rsc, prefer),
-            Kind::Group => self.assign_group(rsc, prefer),
-            Kind::Clone => {
-                self.assign_clone(rsc);
-                None
-            }
-            Kind::Bundle => {
-                self.assign_bundle(rsc);
-                None
-            }
+    /// Assigns a resource of any kind, after those it depends on. `prefer` wins among equally good
+    /// nodes. Returns the resource's node, if it has a single node.
+    fn assign(&mut self, resource: ResourceId, prefer: Option<NodeId>) -> Option<NodeId> {
+        match self.cluster[resource].kind() {
+            ResourceKind::Primitive => return self.assign_primitive(resource, prefer),
+            ResourceKind::Group => return self.assign_group(resource, prefer),
+            ResourceKind::Clone => self.assign_clone(resource),
+            ResourceKind::Bundle => self.assign_bundle(resource),
         }
+        None
+    }
+
+    /// Returns true if a group, clone or bundle is still to be assigned, and no cycle of
+    /// colocations has led back to it.
+    fn is_due(&self, resource: ResourceId) -> bool {
+        self.progress[resource].awaits_assignment && !self.progress[resource].being_assigned
+    }
+
+    fn finish(mut self) -> Assignment<'c> {
+        for &primary in &self.cluster.top_level {
+            let mut colocations = self.as_primary(primary);
+            colocations.retain(Colocation::must_be_together);
+            self.assignment.mandatory_dependents[primary] = colocations;
+        }
+        self.assignment
+    }
+
+    fn scores(&self, resource: ResourceId) -> &Table {
+        &self.assignment.scores[resource]
+    }
+
+    fn scores_mut(&mut self, resource: ResourceId) -> &mut Table {
+        &mut self.assignment.scores[resource]
+    }
+
+    /// Like [`Scores::with_cause`], for a change that needs the whole assigner.
+    fn with_cause<R>(
+        &mut self,
+        resource: ResourceId,
+        cause: impl FnOnce() -> Cause,
+        change: impl FnOnce(&mut Self) -> R,
+    ) -> R {
+        let before = self.assignment.scores.snapshot(self.cluster, resource);
+        let result = change(self);
+        self.assignment
+            .scores
+            .attribute(self.cluster, before, cause);
+        result
     }
 }

@@ -4,265 +4,279 @@
 //! colocation's score as a fraction of `INFINITY`. The primary thus prefers a node on which its
 //! dependents can run too.
 
-use super::inherited::Side;
-use crate::arena::{ColocationId, NodeId, RscId};
-use crate::cib::{INFINITY, Score, score};
-use crate::state::{Kind, Table, WorkingSet};
+use super::Assigner;
+use crate::arena::{NodeId, ResourceId};
+use crate::cib::{INFINITY, Score, Text, score};
+use crate::constraint::Colocation;
+use crate::reason::Cause;
+use crate::state::{Role, Table, identifies_node};
 
 /// A temporary marker for a positive score that a dependent's preference would have made negative.
 /// It is later replaced by 1.
 const WOULD_BE_NEGATIVE: Score = -INFINITY * 100;
 
-/// Options for adding preferences.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct MergeOptions {
-    /// If true, a dependent can't make a score negative. It can lower a positive score to 1, but
-    /// not ban the node.
-    pub(crate) nonnegative: bool,
-    /// If true, a dependent's preferences are ignored when they would leave no available node.
-    pub(crate) revocable: bool,
-}
-
-impl MergeOptions {
-    /// The options with which a dependent can never prevent its primary from running.
-    pub(crate) const CONSERVATIVE: Self = Self {
-        nonnegative: true,
-        revocable: true,
-    };
-}
-
-/// The chain of colocations through which a dependent's preferences reach the resource that is
-/// being placed.
+/// How another resource's preferences reach the resource that is being placed.
 #[derive(Clone, Copy)]
-pub(crate) struct PreferencePath {
-    /// The last colocation in the chain, which leads to the dependent whose scores are added.
-    colocation: ColocationId,
-    /// The weight of the dependent's scores, from −1 to 1.
-    factor: f32,
-    /// How the scores are added.
-    options: MergeOptions,
+pub(super) struct Merge<'c> {
+    /// The last colocation in the chain that leads to the other resource.
+    colocation: Colocation<'c>,
+    /// The weight of the other resource's scores, from −1 to 1.
+    pub(super) factor: f32,
+    /// If true, the preferences can lower a positive score to 1, but not ban the node.
+    pub(super) nonnegative: bool,
+    /// If true, the preferences are ignored when they would leave no available node.
+    pub(super) revocable: bool,
 }
 
-impl PreferencePath {
-    pub(crate) fn new(colocation: ColocationId, score: Score, options: MergeOptions) -> Self {
+impl<'c> Merge<'c> {
+    /// Adds the preferences whatever becomes of the result.
+    pub(super) fn new(colocation: Colocation<'c>) -> Self {
         Self {
             colocation,
-            factor: fraction(score),
-            options,
+            factor: fraction(colocation.score),
+            nonnegative: false,
+            revocable: false,
         }
     }
 
-    /// Extends the path by another colocation.
-    pub(crate) fn extended_by(self, colocation: ColocationId, factor: f32) -> Self {
+    /// Adds the preferences so that they can never keep the resource from running anywhere.
+    pub(super) fn harmless(colocation: Colocation<'c>) -> Self {
         Self {
-            colocation,
-            factor,
-            ..self
+            nonnegative: true,
+            revocable: true,
+            ..Self::new(colocation)
         }
     }
 }
 
-impl WorkingSet<'_> {
-    /// Adds the preferences of `other` to the scores of `primary`.
-    pub(super) fn add_preferences_to(
-        &mut self,
-        primary: RscId,
-        other: RscId,
-        path: PreferencePath,
-    ) {
-        let mut table = self.rscs[primary].allowed.clone();
-        self.add_preferences(other, &mut table, path);
-        self.rscs[primary].allowed = table;
+impl<'c> Assigner<'_, 'c> {
+    /// Returns true if the dependent's preferences count for `primary`, which is the colocation's
+    /// primary or an instance of it.
+    pub(super) fn has_influence(&self, colocation: &Colocation<'_>, primary: ResourceId) -> bool {
+        let status = &self.status[primary];
+        // A bundle's connection can run anywhere, so it is no reason to move a healthy container.
+        let is_connection = self.cluster[colocation.dependent]
+            .nesting
+            .may_lead_to_remote_host;
+        if is_connection && !status.failed && status.running_on.len() == 1 {
+            return false;
+        }
+        // Without `influence`, a dependent only has a say in where a stopped primary starts.
+        colocation.influence || !status.is_running()
     }
 
-    /// Adds the preferences of a dependent, and of its own dependents, to its primary's table.
-    pub(crate) fn add_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
-        // A cycle of colocations has led back to this resource.
-        if self.rscs[rsc].being_merged {
+    /// Adds the preferences of the colocation's dependent to the scores of `primary`, if it has
+    /// influence.
+    pub(super) fn add_dependent(&mut self, primary: ResourceId, merge: Merge<'c>) {
+        let (cluster, colocation) = (self.cluster, merge.colocation);
+        if !self.has_influence(&colocation, colocation.primary) {
             return;
         }
-        self.rscs[rsc].being_merged = true;
-        if self.rscs[rsc].kind == Kind::Group {
-            self.add_group_preferences(rsc, table, path);
-        } else {
-            self.add_own_preferences(rsc, table, path);
-        }
-        self.rscs[rsc].being_merged = false;
+        let cause = || Cause::DependentPreference {
+            constraint: colocation.id.map(Text::from),
+            dependent: cluster[colocation.dependent].id.clone(),
+        };
+        self.with_cause(primary, cause, |assigner| {
+            assigner.merge_into(primary, colocation.dependent, merge);
+        });
     }
 
-    fn add_group_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
-        if let Some(&first) = self.rscs[rsc].children.first() {
-            self.add_preferences(first, table, path);
+    /// Adds the preferences of `other` to the scores of `resource`.
+    pub(super) fn merge_into(&mut self, resource: ResourceId, other: ResourceId, merge: Merge<'c>) {
+        let mut table = self.scores(resource).clone();
+        self.add_preferences(other, &mut table, merge);
+        *self.scores_mut(resource) = table;
+    }
+
+    /// Adds the preferences of a resource, and of its own dependents, to a table.
+    pub(super) fn add_preferences(
+        &mut self,
+        resource: ResourceId,
+        table: &mut Table,
+        merge: Merge<'c>,
+    ) {
+        // A cycle of colocations has led back to this resource.
+        if self.progress[resource].being_merged {
+            return;
         }
-        if self.rules.colocations_are_inherited() {
+        self.progress[resource].being_merged = true;
+        if self.cluster[resource].is_group() {
+            self.add_group_preferences(resource, table, merge);
+        } else {
+            let mut merged = table.clone();
+            self.add_weighted_scores(resource, &mut merged, merge);
+            let has_node = self.status.has_usable_node(&merged);
+            if has_node {
+                self.add_indirect_preferences(resource, &mut merged, merge);
+            }
+            if has_node || !merge.revocable {
+                *table = merged;
+                resolve_markers(table, merge);
+            }
+        }
+        self.progress[resource].being_merged = false;
+    }
+
+    fn add_group_preferences(&mut self, group: ResourceId, table: &mut Table, merge: Merge<'c>) {
+        let members = &self.cluster[group].children;
+        // The other members depend on the first, so their preferences come with its own.
+        if let Some(&first) = members.first() {
+            self.add_preferences(first, table, merge);
+        }
+        if self.cluster.release.colocations_are_inherited() {
             return;
         }
         // Also add the dependents of the last member, which include the group's own dependents once
         // the group is being assigned.
-        if let Some(&last) = self.rscs[rsc].children.last()
-            && self.any_available(table)
+        if let Some(&last) = members
+            .last()
+            .filter(|_| self.status.has_usable_node(table))
         {
-            self.add_dependents(last, table, path);
+            self.add_indirect_preferences(last, table, merge);
         }
-        if path.options.nonnegative {
-            clamp_would_be_negative(table);
-        }
+        resolve_markers(table, merge);
     }
 
-    fn add_own_preferences(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
-        let mut work = table.clone();
-        self.add_matching(rsc, &mut work, path);
-        if self.any_available(&work) {
-            self.add_dependents(rsc, &mut work, path);
-        } else if path.options.revocable {
-            return;
-        }
-        if path.options.nonnegative {
-            clamp_would_be_negative(&mut work);
-        }
-        *table = work;
-    }
-
-    fn add_dependents(&mut self, rsc: RscId, table: &mut Table, path: PreferencePath) {
-        for id in self.colocations_of(rsc, Side::Primary) {
-            let c = &self.colocations[id];
-            if !self.has_influence(c, None) {
-                continue;
+    /// Adds the preferences of the dependents of `resource`.
+    fn add_indirect_preferences(
+        &mut self,
+        resource: ResourceId,
+        table: &mut Table,
+        merge: Merge<'c>,
+    ) {
+        let weakens = self.cluster.release.chains_weaken_preferences();
+        let factor = if weakens {
+            merge.factor
+        } else {
+            merge.factor.signum()
+        };
+        for colocation in self.as_primary(resource) {
+            if self.has_influence(&colocation, colocation.primary) {
+                let merge = Merge {
+                    colocation,
+                    factor: factor * fraction(colocation.score),
+                    nonnegative: merge.nonnegative,
+                    // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even
+                    // if the first colocation of the chain is mandatory.
+                    revocable: merge.revocable || !weakens,
+                };
+                self.add_preferences(colocation.dependent, table, merge);
             }
-            let before = if self.rules.chains_weaken_preferences() {
-                path.factor
-            } else {
-                path.factor.signum()
-            };
-            let factor = before * fraction(c.score);
-            // In 2.1.5, an indirect dependent that can run nowhere never bans a node, even if the
-            // first colocation of the chain is mandatory.
-            let mut path = path.extended_by(id, factor);
-            path.options.revocable |= !self.rules.chains_weaken_preferences();
-            self.add_preferences(c.dependent, table, path);
         }
     }
 
-    /// Adds the scores of `rsc`, weighted by the path's factor, to the matching nodes in `work`.
-    pub(super) fn add_matching(&self, rsc: RscId, work: &mut Table, path: PreferencePath) {
-        let c = &self.colocations[path.colocation];
-        let own = self.with_group_locations(rsc, path.colocation);
-        let scores = own.as_ref().unwrap_or(&self.rscs[rsc].allowed);
-        for (node, old) in work.clone().iter() {
+    /// Adds the scores of `resource` alone, weighted by the factor, to the same places in `table`.
+    pub(super) fn add_weighted_scores(
+        &self,
+        resource: ResourceId,
+        table: &mut Table,
+        merge: Merge<'_>,
+    ) {
+        let with_locations = self.with_group_locations(resource, &merge.colocation);
+        let scores = with_locations.as_ref().unwrap_or(self.scores(resource));
+        table.update(|node, old| {
             if old == WOULD_BE_NEGATIVE {
-                continue;
+                return old;
             }
-            let best = self.best_matching(scores, node, c.attribute.as_deref());
-            if path.factor < 0.0 && best < 0 && !self.should_yield_node(path, best) {
-                continue;
+            let theirs = self.best_in_place(scores, node, merge.colocation.attribute);
+            // That an avoided resource can't run on a node doesn't make the node attractive.
+            if merge.factor < 0.0 && theirs < 0 && !self.should_yield(&merge.colocation, theirs) {
+                return old;
             }
-            let by = scaled(path.factor, best);
-            let new = score::add(by, old);
-            if path.options.nonnegative && new < 0 && old > 0 {
-                work.set(node, WOULD_BE_NEGATIVE);
-            } else if !(path.options.nonnegative && new < 0 && old == 0) {
-                work.set(node, new);
+            let new = score::add(scaled(merge.factor, theirs), old);
+            match old {
+                1.. if merge.nonnegative && new < 0 => WOULD_BE_NEGATIVE,
+                0 if merge.nonnegative && new < 0 => old,
+                _ => new,
             }
-        }
+        });
     }
 
     /// Returns true if the primary should give up a node for a dependent that must stay apart from
-    /// it and has no other node.
-    fn should_yield_node(&self, path: PreferencePath, avoided: Score) -> bool {
-        let c = &self.colocations[path.colocation];
-        let usable = self.rscs[c.dependent].allowed.iter();
-        self.rules.yields_node_to_dependents()
-            && self.rscs[c.primary].stickiness < -avoided
-            && self.has_influence(c, None)
-            && usable.filter(|(_, score)| *score >= 0).count() == 1
+    /// it and has no other node. `avoided` is the dependent's score on another node.
+    fn should_yield(&self, colocation: &Colocation<'_>, avoided: Score) -> bool {
+        let scores = self.scores(colocation.dependent).iter();
+        self.cluster.release.yields_node_to_dependents()
+            && self.cluster[colocation.primary].stickiness < -avoided
+            && self.has_influence(colocation, colocation.primary)
+            && scores.filter(|(_, score)| *score >= 0).count() == 1
     }
 
-    /// If the colocation `id` explicitly names `rsc`, a later member of a group, returns its scores
-    /// plus the group's locations, which normally only the first member gets. Otherwise returns
-    /// `None`.
-    fn with_group_locations(&self, rsc: RscId, id: ColocationId) -> Option<Table> {
-        let c = &self.colocations[id];
-        let group = self.rscs[rsc].parent?;
-        let named = c.dependent == rsc && c.id.is_some();
-        let g = &self.rscs[group];
-        if !named
-            || g.kind != Kind::Group
-            || g.children.first() == Some(&rsc)
-            || !self.rules.named_members_use_group_locations()
-        {
+    /// If a constraint names `member`, a later member of a group, returns its scores plus the
+    /// group's locations, which normally only the first member gets. Otherwise returns `None`.
+    fn with_group_locations(
+        &self,
+        member: ResourceId,
+        colocation: &Colocation<'_>,
+    ) -> Option<Table> {
+        let cluster = self.cluster;
+        let group = cluster[member]
+            .parent
+            .filter(|parent| cluster[*parent].is_group())?;
+        let is_named = colocation.dependent == member && colocation.id.is_some();
+        let is_first = cluster[group].children.first() == Some(&member);
+        if !is_named || is_first || !cluster.release.named_members_use_group_locations() {
             return None;
         }
-        let mut table = self.rscs[rsc].allowed.clone();
-        let next = self.rscs[rsc].next_role;
-        let locations = self.locations.iter().filter(|l| l.rsc == group);
-        for location in
-            locations.filter(|l| l.role == crate::state::Role::Unknown || l.role == next)
-        {
-            for &(node, score) in &location.nodes {
-                match table.get(node) {
-                    None => table.set(node, score),
-                    Some(_) => table.add(node, score),
+        let mut table = self.scores(member).clone();
+        let roles = [Role::Unknown, self.status[member].next_role];
+        for location in &self.constraints.locations {
+            if location.resource == group && roles.contains(&location.role) {
+                for &(node, score) in &location.nodes {
+                    table.add_or_insert(node, score);
                 }
             }
         }
         Some(table)
     }
 
-    /// Returns the best score among the available nodes that match `place`.
-    fn best_matching(&self, scores: &Table, place: NodeId, attribute: Option<&str>) -> Score {
-        match attribute {
-            None | Some("#id" | "#uname") => {
-                let score = scores.get(place).filter(|_| self.available(place));
-                score.unwrap_or(-INFINITY)
-            }
-            Some(_) => scores
-                .iter()
-                .filter(|(n, _)| self.available(*n) && self.same_place(*n, place, attribute))
-                .map(|(_, s)| s)
-                .max()
-                .unwrap_or(-INFINITY)
-                .max(-INFINITY),
+    /// Returns the best score among the available nodes that count as the same place as `place`.
+    fn best_in_place(&self, scores: &Table, place: NodeId, attribute: Option<&str>) -> Score {
+        let is_available = |node: NodeId| self.status[node].is_available();
+        // This is the common case, and needs no search.
+        if identifies_node(attribute) {
+            return scores
+                .get(place)
+                .filter(|_| is_available(place))
+                .unwrap_or(-INFINITY);
         }
+        let scores = scores.iter();
+        scores
+            .filter(|(node, _)| {
+                is_available(*node) && self.cluster.same_place(*node, place, attribute)
+            })
+            .fold(-INFINITY, |best, (_, score)| best.max(score))
     }
 }
 
 /// Replaces scores that would have become negative by 1, the smallest positive score.
-fn clamp_would_be_negative(table: &mut Table) {
-    for node in table.nodes() {
-        if table.get(node) == Some(WOULD_BE_NEGATIVE) {
-            table.set(node, 1);
-        }
+fn resolve_markers(table: &mut Table, merge: Merge<'_>) {
+    if merge.nonnegative {
+        table.update(|_, score| if score == WOULD_BE_NEGATIVE { 1 } else { score });
     }
 }
 
-/// Converts a score to a factor, −1 … 1.
+/// Converts a score to a factor from −1 to 1.
 #[expect(clippy::cast_precision_loss, reason = "scores are below 2^24")]
-pub(crate) fn fraction(score: Score) -> f32 {
+fn fraction(score: Score) -> f32 {
     score as f32 / INFINITY as f32
 }
 
-/// Multiplies a score by a factor. Rounds half away from zero; the result is 0 only if one of them
-/// is.
+/// Multiplies a score by a factor, and rounds half away from zero.
 #[expect(
     clippy::cast_precision_loss,
     clippy::cast_possible_truncation,
     reason = "scores are below 2^24"
 )]
-pub(crate) fn scaled(factor: f32, score: Score) -> Score {
-    let f = factor * score as f32;
-    let rounded = if f < 0.0 {
-        (f - 0.5) as Score
-    } else {
-        (f + 0.5) as Score
-    };
-    if rounded == 0 && score != 0 {
-        if factor > 0.0 {
-            return 1;
-        } else if factor < 0.0 {
-            return -1;
-        }
+fn scaled(factor: f32, score: Score) -> Score {
+    let product = factor * score as f32;
+    let rounded = (product + if product < 0.0 { -0.5 } else { 0.5 }) as Score;
+    // A weak preference still breaks a tie. As in Pacemaker, it has the factor's sign.
+    match rounded {
+        0 if score != 0 && factor > 0.0 => 1,
+        0 if score != 0 && factor < 0.0 => -1,
+        _ => rounded,
     }
-    rounded
 }
 
 #[cfg(test)]

@@ -4,440 +4,359 @@
 //! on the promoted role adjust it, and the instances with the highest results are promoted, up to
 //! `promoted-max`.
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 
-use super::inherited::Side;
-use super::preferences::{MergeOptions, PreferencePath};
-use crate::arena::{ColocationId, NodeId, RscId};
+use super::Assigner;
+use super::assignment::When;
+use super::preferences::Merge;
+use crate::arena::{NodeId, ResourceId};
 use crate::cib::value::parse_score;
 use crate::cib::{INFINITY, Score, score};
+use crate::constraint::{Colocation, Location};
 use crate::sort::merge_sort;
-use crate::state::{Colocation, NoQuorumPolicy, Role, WorkingSet};
+use crate::state::{Role, strip_instance_number};
 
-impl WorkingSet<'_> {
+impl<'w> Assigner<'w, '_> {
     /// Adds each positive promotion score to the node's score, so that instances prefer nodes on
     /// which they can be promoted.
-    pub(super) fn add_promotion_scores(&mut self, clone: RscId) {
-        for child in self.children(clone) {
-            for node in self.rscs[child].allowed.nodes() {
-                if !self.available(node) {
-                    continue;
+    pub(super) fn add_promotion_scores(&mut self, clone: ResourceId) {
+        for &instance in &self.cluster[clone].children {
+            let nodes = self.scores(instance).nodes();
+            let nodes: Vec<_> = nodes
+                .filter(|node| self.status[*node].is_available())
+                .collect();
+            for node in nodes {
+                let score = self.promotion_score(instance, node).unwrap_or(0);
+                if score > 0 {
+                    self.scores_mut(instance).add(node, score);
                 }
-                let by = self.promotion_score(child, node).unwrap_or(0);
-                if by > 0 {
-                    self.rscs[child].allowed.add(node, by);
-                }
-                let r = &mut self.rscs[child];
-                r.priority = r.priority.max(by);
+                // The best candidate for promotion gets the first choice of a node.
+                let priority = &mut self.progress[instance].priority;
+                *priority = score.max(*priority);
             }
         }
     }
 
     /// Returns the agent's promotion score for a node; `None` if there is none.
-    fn promotion_score(&self, rsc: RscId, node: NodeId) -> Option<Score> {
-        let r = &self.rscs[rsc];
-        if !r.children.is_empty() {
-            let mut sum = None;
-            for c in &r.children {
-                if let Some(s) = self.promotion_score(*c, node) {
-                    sum = Some(match sum {
-                        None | Some(0) => s,
-                        Some(t) => score::add(t, s),
-                    });
-                }
-            }
-            return sum;
+    fn promotion_score(&self, resource: ResourceId, node: NodeId) -> Option<Score> {
+        let (cluster, config) = (self.cluster, &self.cluster[resource]);
+        if config.is_group() {
+            let members = config.children.iter();
+            return members
+                .filter_map(|id| self.promotion_score(*id, node))
+                .reduce(score::add);
         }
-        if !self.promotion_counts(rsc, node) {
+        if !self.scores(resource).allows(node) || !self.owns_score(resource, node) {
             return None;
         }
-        let value = |name: &str| {
-            let key = format!("master-{name}");
-            self.node_attribute(node, rsc, &key).map(parse_score)
-        };
-        value(r.history_name()).or_else(|| {
-            if r.unique {
-                None
-            } else {
-                value(crate::state::strip_instance_number(&r.id))
-            }
-        })
+        // A guest node is replaced when its container is, so its agent may use the host instead.
+        let container = cluster.container_of(node);
+        let container =
+            container.filter(|_| config.meta("container-attribute-target") == Some("host"));
+        let host = container.and_then(|id| self.assignment.container_host(self.status, id));
+        let value = |name: &str| cluster[host.unwrap_or(node)].attribute(&format!("master-{name}"));
+        // An anonymous instance without a history has a number, but its agent doesn't use it.
+        let anonymous = || value(strip_instance_number(&config.id)).filter(|_| !config.unique);
+        value(self.status.history_name(cluster, resource))
+            .or_else(anonymous)
+            .map(parse_score)
     }
 
-    /// Returns an attribute of a node. With `container-attribute-target=host`, a guest node uses
-    /// the attributes of its host.
-    fn node_attribute(&self, node: NodeId, rsc: RscId, name: &str) -> Option<&str> {
-        let on_host = self.rscs[rsc].meta("container-attribute-target") == Some("host");
-        if on_host {
-            let host = self.nodes[node]
-                .connection
-                .and_then(|r| self.rscs[r].container)
-                .and_then(|c| self.rscs[c].assigned.or(self.current_node(c)));
-            if let Some(host) = host {
-                return self.nodes[host].attr(name);
-            }
-        }
-        self.nodes[node].attr(name)
-    }
-
-    /// Returns true if the node's promotion score applies to this instance.
-    fn promotion_counts(&self, rsc: RscId, node: NodeId) -> bool {
-        let r = &self.rscs[rsc];
-        let allowed = r.allowed.get(node).is_some_and(|s| s >= 0);
-        if !r.unique
-            && let Some(clone) = self.clone_of(rsc)
+    /// Returns true if the node's promotion score applies to this primitive.
+    fn owns_score(&self, primitive: ResourceId, node: NodeId) -> bool {
+        let (cluster, status) = (self.cluster, &self.status[primitive]);
+        // Anonymous instances share a name, so the score belongs to the instance that runs on the
+        // node. If none does, it applies to all once any has been probed there.
+        if let Some(clone) = cluster
+            .clone_of(primitive)
+            .filter(|_| !cluster[primitive].unique)
         {
-            let active = self.active_instance(clone, rsc, node);
-            if active == Some(rsc) || active.is_none() && self.is_probed(clone, rsc, node) {
-                return allowed;
+            let name = |id: ResourceId| strip_instance_number(&cluster[id].id);
+            let mut peers = self.assignment.primitives(clone);
+            peers.retain(|peer| name(*peer) == name(primitive));
+            let is_owner = match peers
+                .iter()
+                .find(|peer| self.status[**peer].running_on.contains(&node))
+            {
+                Some(running) => *running == primitive,
+                None => peers
+                    .iter()
+                    .any(|peer| self.status[*peer].probed_nodes.contains(node)),
+            };
+            if is_owner {
+                return true;
             }
         }
-        if r.running_on.is_empty() && r.probed_nodes.is_empty() {
-            return allowed;
-        }
-        allowed && (r.probed_nodes.contains(node) || r.running_on.contains(&node))
-    }
-
-    /// Returns the primitives in all instances of the clone that have the same name as `rsc`.
-    fn siblings(&self, clone: RscId, rsc: RscId) -> Vec<RscId> {
-        let base = crate::state::strip_instance_number(&self.rscs[rsc].id);
-        self.primitives(clone)
-            .into_iter()
-            .filter(|p| crate::state::strip_instance_number(&self.rscs[*p].id) == base)
-            .collect()
-    }
-
-    fn active_instance(&self, clone: RscId, rsc: RscId, node: NodeId) -> Option<RscId> {
-        self.siblings(clone, rsc)
-            .into_iter()
-            .find(|p| self.active_on(*p, node))
-    }
-
-    fn is_probed(&self, clone: RscId, rsc: RscId, node: NodeId) -> bool {
-        self.siblings(clone, rsc)
-            .into_iter()
-            .any(|p| self.rscs[p].probed_nodes.contains(node))
+        // Before any probe, the score is all that is known. Afterwards, it only counts where the
+        // resource's state is known, because it may be left over from earlier.
+        let is_new = !status.is_running() && status.probed_nodes.is_empty();
+        is_new || status.probed_nodes.contains(node) || status.running_on.contains(&node)
     }
 
     /// Chooses the next role of every instance, after all have been assigned to nodes.
-    pub(super) fn set_promoted_roles(&mut self, clone: RscId) {
-        self.rscs[clone].counts.clear();
-        for child in self.children(clone) {
-            if self.role(child, true) != Role::Started {
-                continue;
-            }
-            for p in self.primitives(child) {
-                if self.rscs[p].role == Role::Started {
-                    self.rscs[p].role = Role::Unpromoted;
+    pub(super) fn choose_roles(&mut self, clone: ResourceId, max: i32, node_max: i32) {
+        let cluster = self.cluster;
+        let mut instances = self.assignment.children(clone).to_vec();
+        for &instance in &instances {
+            if self.status.role(cluster, instance) == Role::Started {
+                for primitive in cluster.primitives(instance) {
+                    if self.status[primitive].role == Role::Started {
+                        self.status.correct_role(primitive, Role::Unpromoted);
+                    }
                 }
             }
         }
-        for child in self.children(clone) {
-            self.set_promotion_priority(clone, child);
+        let locations = self.promoted_locations(clone);
+        for &instance in &instances {
+            self.set_promotion_priority(instance, &locations);
         }
-        self.sort_promotable(clone);
-        let (max, node_max) = {
-            let data = self.rscs[clone].clone.as_ref().expect("a clone");
-            (data.promoted_max, data.promoted_node_max)
-        };
-        let mut promoted = 0;
-        for child in self.children(clone) {
-            let node = if promoted < max {
-                self.promotable_on(clone, child, node_max)
-            } else {
-                None
-            };
-            let frozen = !self.config.have_quorum
-                && self.config.quorum_policy == NoQuorumPolicy::Freeze
-                && self.role(child, true) < Role::Promoted;
-            match node.filter(|_| !frozen) {
-                Some(node) => {
-                    *self.rscs[clone].counts.entry(node).or_insert(0) += 1;
-                    self.set_role_within(child, Role::Promoted);
-                    promoted += 1;
+        self.rank_instances(clone, &mut instances);
+        let mut left = max;
+        let mut counts = BTreeMap::new();
+        for &instance in &instances {
+            let is_frozen =
+                cluster.config.is_frozen() && self.status.role(cluster, instance) < Role::Promoted;
+            let node = self
+                .promotable_on(clone, instance)
+                .filter(|_| left > 0 && !is_frozen);
+            // An unmanaged instance keeps its role even beyond the node's limit.
+            let count = node.map(|node| counts.entry(node).or_insert(0));
+            match count.filter(|count| **count < node_max || !self.status[instance].managed) {
+                Some(count) => {
+                    *count += 1;
+                    left -= 1;
+                    self.set_role_within(instance, Role::Promoted);
                 }
-                None => self.set_role_within(child, Role::Unpromoted),
+                None => self.set_role_within(instance, Role::Unpromoted),
             }
         }
-        if let Some(data) = &mut self.rscs[clone].clone {
-            data.promoted_allocated = promoted;
-        }
+        self.assignment.children[clone] = instances;
     }
 
-    fn set_role_within(&mut self, rsc: RscId, role: Role) {
-        for c in self.children(rsc) {
-            self.set_role_within(c, role);
+    fn set_role_within(&mut self, resource: ResourceId, role: Role) {
+        for &member in &self.cluster[resource].children {
+            self.set_role_within(member, role);
         }
-        let placed = !self.locations_of(rsc, false).is_empty();
-        let next = &mut self.rscs[rsc].next_role;
-        match role {
+        let next_role = match (role, self.status[resource].next_role) {
+            (Role::Promoted, Role::Unknown) => Role::Promoted,
             // A role that has already been decided, for example by `target-role`, is kept.
-            Role::Promoted if *next == Role::Unknown => *next = Role::Promoted,
-            Role::Promoted => {}
-            _ if placed => *next = Role::Unpromoted,
-            _ => *next = Role::Stopped,
-        }
+            (Role::Promoted, decided) => decided,
+            _ if self.assignment.nodes_within(resource).is_empty() => Role::Stopped,
+            _ => Role::Unpromoted,
+        };
+        self.status.set_next_role(resource, next_role);
     }
 
-    /// Returns the node on which an instance can be promoted, if any.
-    fn promotable_on(&self, clone: RscId, child: RscId, node_max: i32) -> Option<NodeId> {
-        let r = &self.rscs[child];
-        if r.children
-            .iter()
-            .any(|c| self.promotable_on(clone, *c, i32::MAX).is_none())
-        {
-            return None;
+    /// Returns the node on which an instance, or a member of it, can be promoted.
+    fn promotable_on(&self, clone: ResourceId, resource: ResourceId) -> Option<NodeId> {
+        let (cluster, progress) = (self.cluster, &self.progress[resource]);
+        for &member in &cluster[resource].children {
+            self.promotable_on(clone, member)?;
         }
-        let node = self.location(child, false)?;
-        if !r.managed {
-            return (self.role(child, true) == Role::Promoted).then_some(node);
+        let node = self.assignment.single_node(resource)?;
+        if !self.status[resource].managed {
+            return (self.status.role(cluster, resource) == Role::Promoted).then_some(node);
         }
         // The priority is checked for the instance as a whole, not for the members of a group
         // instance.
-        let unfit = r.parent == Some(clone) && (r.priority < 0 || r.promotion_rank < 0);
-        if unfit || !self.available(node) {
-            return None;
-        }
-        if self.guest_will_stop(node) {
-            return None;
-        }
-        self.rscs[clone].allowed.get(node)?;
-        let count = self.rscs[clone].counts.get(&node).copied().unwrap_or(0);
-        (count < node_max).then_some(node)
+        let is_instance = cluster[resource].parent == Some(clone);
+        let is_unfit = is_instance && (progress.priority < 0 || progress.promotion_rank < 0);
+        let container = cluster.container_of(node);
+        let guest_stops = container.is_some_and(|id| self.assignment.single_node(id).is_none());
+        let is_usable = self.status[node].is_available() && self.scores(clone).contains(node);
+        (is_usable && !is_unfit && !guest_stops).then_some(node)
     }
 
-    /// Returns true for a guest node whose container will not run anywhere.
-    fn guest_will_stop(&self, node: NodeId) -> bool {
-        let connection = self.nodes[node].connection;
-        let container = connection.and_then(|r| self.rscs[r].container);
-        container.is_some_and(|c| self.location(c, false).is_none())
+    /// Returns the locations for the promoted role of a clone, or of the bundle around it.
+    fn promoted_locations(&self, clone: ResourceId) -> Vec<&'w Location> {
+        let whole = self.cluster.top_parent(clone);
+        let all = self.constraints.locations.iter();
+        let own =
+            all.filter(|location| location.resource == whole && location.role == Role::Promoted);
+        let own: Vec<_> = own.collect();
+        // Each such location of a bundle passes all of them on to the clone inside.
+        own.repeat(if whole == clone { 1 } else { own.len() })
     }
 
     /// Computes an instance's priority for promotion from its promotion score, locations and
     /// colocations.
-    fn set_promotion_priority(&mut self, clone: RscId, child: RscId) {
-        let node = self.location(child, false);
-        let next = self.role(child, false);
-        match next {
-            Role::Started | Role::Unknown => {
-                let score = node.and_then(|n| self.promotion_score(child, n));
-                // Without a promotion score, only a location constraint can make it eligible.
-                self.rscs[child].priority = score.unwrap_or(-1);
-            }
-            Role::Unpromoted | Role::Stopped => self.rscs[child].priority = -INFINITY,
-            Role::Promoted => {}
-        }
-        if let Some(node) = node {
-            for holder in [child, clone] {
-                for index in self.rscs[holder].promoted_locations.clone() {
-                    let by = self.locations[index]
-                        .nodes
-                        .iter()
-                        .find(|(n, _)| *n == node)
-                        .map(|(_, s)| *s);
-                    if let Some(by) = by {
-                        let r = &mut self.rscs[child];
-                        r.priority = score::add(r.priority, by);
-                    }
-                }
+    fn set_promotion_priority(&mut self, instance: ResourceId, locations: &[&Location]) {
+        let node = self.assignment.single_node(instance);
+        let next_role = self.status.next_role(self.cluster, instance);
+        self.progress[instance].priority = match next_role {
+            // Without a promotion score, only a constraint can make the instance eligible.
+            Role::Started | Role::Unknown => node
+                .and_then(|node| self.promotion_score(instance, node))
+                .unwrap_or(-1),
+            Role::Unpromoted | Role::Stopped => -INFINITY,
+            Role::Promoted => self.progress[instance].priority,
+        };
+        for location in locations {
+            if let Some(&(_, score)) = location.nodes.iter().find(|entry| Some(entry.0) == node) {
+                self.add_priority(instance, score);
             }
         }
-        for id in self.colocations_of(child, Side::Dependent) {
-            let primary = self.colocations[id].primary;
-            self.apply_colocation(child, primary, id, true);
+        for colocation in self.as_dependent(instance) {
+            self.apply_colocation(instance, colocation.primary, &colocation);
         }
-        let r = &mut self.rscs[child];
-        r.promotion_rank = if next == Role::Promoted {
+        let progress = &mut self.progress[instance];
+        // Only an unmanaged instance that is promoted has this next role already.
+        let stays_promoted = next_role == Role::Promoted;
+        progress.promotion_rank = if stays_promoted {
             INFINITY
         } else {
-            r.priority
+            progress.priority
         };
     }
 
     /// Sorts the instances so that the best candidates for promotion come first.
-    fn sort_promotable(&mut self, clone: RscId) {
-        if self.rscs[clone].being_merged {
-            return;
-        }
-        self.rscs[clone].being_merged = true;
-        if let Some(data) = &mut self.rscs[clone].clone {
-            data.roles_begun = true;
-        }
-        for child in self.children(clone) {
-            let index = self.rscs[child].promotion_rank;
-            if let Some(node) = self.location(child, false).filter(|_| index >= 0) {
-                self.rscs[clone].allowed.add(node, index);
+    ///
+    /// The clone's own table is no longer needed for placing, so it collects the preferences for
+    /// the promoted role: each instance's rank on its node, plus colocations and tickets.
+    fn rank_instances(&mut self, clone: ResourceId, instances: &mut Vec<ResourceId>) {
+        let cluster = self.cluster;
+        self.progress[clone].being_merged = true;
+        self.progress[clone].choosing_roles = true;
+        for &instance in instances.iter() {
+            let rank = self.progress[instance].promotion_rank;
+            if let Some(node) = self.assignment.single_node(instance).filter(|_| rank >= 0) {
+                self.scores_mut(clone).add(node, rank);
             }
         }
-        self.colocate_promoted(clone);
-        self.tickets_for_promotion(clone);
-        for child in self.children(clone) {
-            let r = &self.rscs[child];
-            if !r.managed && r.next_role == Role::Promoted {
-                self.rscs[child].promotion_rank = INFINITY;
-                continue;
-            }
-            if r.promotion_rank < 0 {
-                continue;
-            }
-            if let Some(node) = self.location(child, false)
-                && let Some(score) = self.rscs[clone].allowed.get(node)
-            {
-                self.rscs[child].promotion_rank = score;
-            }
-        }
-        let mut children = core::mem::take(&mut self.rscs[clone].children);
-        merge_sort(&mut children, &mut |a, b| {
-            self.compare_promotable(clone, a, b)
+        self.add_promoted_preferences(clone);
+        let lacks_ticket = self.constraints.tickets.iter().any(|ticket| {
+            let is_for_promotion = ticket.resource == clone && ticket.role == Role::Promoted;
+            is_for_promotion && !self.status.ticket(ticket.name).is_usable()
         });
-        self.rscs[clone].children = children;
-        self.rscs[clone].being_merged = false;
-    }
-
-    fn compare_promotable(&mut self, clone: RscId, a: RscId, b: RscId) -> Ordering {
-        let index = self.rscs[b]
-            .promotion_rank
-            .cmp(&self.rscs[a].promotion_rank);
-        let role = self.role(b, true).cmp(&self.role(a, true));
-        match index.then(role) {
-            Ordering::Equal => self.compare_instances(clone, a, b),
-            other => other,
-        }
-    }
-
-    /// Adds the preferences from colocations that involve the promoted role.
-    fn colocate_promoted(&mut self, clone: RscId) {
-        let with = if self.rules.adds_primary_preferences_to_promotion() {
-            self.colocations_of(clone, Side::Dependent)
-        } else {
-            Vec::new()
-        };
-        for id in with {
-            let c = &self.colocations[id];
-            if c.dependent_role != Role::Promoted {
-                continue;
+        self.scores_mut(clone).ban_if(|_| lacks_ticket);
+        for &instance in instances.iter() {
+            let status = &self.status[instance];
+            let node = self.assignment.single_node(instance);
+            let on_node = node.and_then(|node| self.scores(clone).get(node));
+            let rank = &mut self.progress[instance].promotion_rank;
+            if !status.managed && status.next_role == Role::Promoted {
+                *rank = INFINITY;
+            } else if *rank >= 0 {
+                *rank = on_node.unwrap_or(*rank);
             }
-            let options = MergeOptions {
-                nonnegative: false,
-                revocable: c.score < INFINITY,
+        }
+        merge_sort(instances, &mut |one, other| {
+            // Among equals, an instance that is already promoted stays so.
+            let key = |id| {
+                (
+                    self.progress[id].promotion_rank,
+                    self.status.role(cluster, id),
+                )
             };
-            let path = PreferencePath::new(id, c.score, options);
-            self.add_preferences_to(clone, c.primary, path);
-        }
-        for id in self.colocations_of(clone, Side::Primary) {
-            let c = &self.colocations[id];
-            if c.primary_role != Role::Promoted || !self.has_influence(c, None) {
-                continue;
+            key(other)
+                .cmp(&key(one))
+                .then_with(|| self.compare_instances(clone, one, other))
+        });
+        self.progress[clone].being_merged = false;
+    }
+
+    /// Adds the preferences from colocations that involve the promoted role to the clone's table.
+    fn add_promoted_preferences(&mut self, clone: ResourceId) {
+        if self.cluster.release.adds_primary_preferences_to_promotion() {
+            for colocation in self.as_dependent(clone) {
+                if colocation.dependent_role == Role::Promoted {
+                    let mut merge = Merge::new(colocation);
+                    merge.revocable = !colocation.must_be_together();
+                    self.merge_into(clone, colocation.primary, merge);
+                }
             }
-            let path = PreferencePath::new(id, c.score, MergeOptions::CONSERVATIVE);
-            self.add_preferences_to(clone, c.dependent, path);
+        }
+        for colocation in self.as_primary(clone) {
+            if colocation.primary_role == Role::Promoted
+                && self.has_influence(&colocation, colocation.primary)
+            {
+                self.merge_into(clone, colocation.dependent, Merge::harmless(colocation));
+            }
         }
     }
 
-    fn tickets_for_promotion(&mut self, clone: RscId) {
-        for index in self.rscs[clone].tickets.clone() {
-            let t = self.ticket_constraints[index].clone();
-            let state = self.ticket_state(&t);
-            if t.role == Role::Promoted && (!state.granted || state.standby) {
-                self.ban_everywhere_only(clone);
-            }
-        }
-    }
-
-    /// Bans all nodes, but only in the clone's own table: the instances are already placed.
-    fn ban_everywhere_only(&mut self, clone: RscId) {
-        for node in self.rscs[clone].allowed.nodes() {
-            self.rscs[clone].allowed.set(node, -INFINITY);
-        }
+    /// Returns the instances of `clone` that will have the colocation's primary role, with their
+    /// nodes.
+    fn instances_in_role(&self, clone: ResourceId, role: Role) -> Vec<(ResourceId, NodeId)> {
+        let instances = self.assignment.children(clone).iter().copied();
+        instances
+            .filter(|instance| self.status.next_role(self.cluster, *instance) == role)
+            .filter_map(|instance| Some((instance, self.assignment.single_node(instance)?)))
+            .collect()
     }
 
     /// Applies a colocation with a role of a promotable clone to the scores of a dependent that has
     /// no node yet.
-    pub(super) fn colocate_with_role(
+    pub(super) fn follow_role(
         &mut self,
-        dependent: RscId,
-        primary: RscId,
-        id: ColocationId,
+        dependent: ResourceId,
+        clone: ResourceId,
+        colocation: &Colocation<'_>,
     ) {
-        let c = &self.colocations[id];
-        let (by, attribute) = (c.score, c.attribute.clone());
-        let roles = (c.dependent_role, c.primary_role);
-        let mut nodes: Vec<(NodeId, Score)> = Vec::new();
-        for instance in self.children(primary) {
-            let Some(node) = self.location(instance, false) else {
-                continue;
-            };
-            if self.role(instance, false) != roles.1 {
-                continue;
-            }
-            if by < INFINITY {
-                for n in self.rscs[dependent].allowed.nodes() {
-                    if self.same_place(n, node, attribute.as_deref()) {
-                        self.rscs[dependent].allowed.add(n, by);
+        let cluster = self.cluster;
+        let instances = self.instances_in_role(clone, colocation.primary_role);
+        let table = &mut self.assignment.scores[dependent];
+        if !colocation.must_be_together() {
+            for (_, place) in instances {
+                table.update(|node, old| {
+                    let is_there = cluster.same_place(node, place, colocation.attribute);
+                    if is_there {
+                        score::add(old, colocation.score)
+                    } else {
+                        old
                     }
-                }
+                });
             }
-            nodes.push((node, self.instance_score(instance)));
+            return;
         }
-        if by >= INFINITY && (roles.0 != Role::Promoted || roles.1 != Role::Promoted) {
-            for n in self.rscs[dependent].allowed.nodes() {
-                match nodes.iter().find(|(m, _)| *m == n) {
-                    Some((_, s)) => self.rscs[dependent].allowed.add(n, *s),
-                    None => self.rscs[dependent].allowed.set(n, -INFINITY),
-                }
-            }
+        // If only the promoted instances must be together, the others may run anywhere.
+        if (colocation.dependent_role, colocation.primary_role) == (Role::Promoted, Role::Promoted)
+        {
+            return;
         }
-    }
-
-    fn instance_score(&self, instance: RscId) -> Score {
-        match self.rscs[instance].children.first() {
-            Some(first) => self.rscs[*first].assigned_score,
-            None => self.rscs[instance].assigned_score,
-        }
+        table.update(|node, old| {
+            let Some(&(instance, _)) = instances.iter().find(|(_, place)| *place == node) else {
+                return -INFINITY;
+            };
+            // The dependent inherits how much the instance wanted the node.
+            let chooser = cluster[instance].children.first().unwrap_or(&instance);
+            score::add(old, self.progress[*chooser].chosen_score)
+        });
     }
 
     /// Applies a colocation between two roles to the dependent's promotion priority. Returns the
     /// adjustment.
-    pub(super) fn colocate_role_with_role(
+    pub(super) fn follow_role_for_promotion(
         &mut self,
-        dependent: RscId,
-        primary: RscId,
-        id: ColocationId,
+        dependent: ResourceId,
+        clone: ResourceId,
+        colocation: &Colocation<'_>,
     ) -> Score {
-        let c = &self.colocations[id];
-        let by = if self.colocated_instance(dependent, primary, c).is_some() {
-            c.score
-        } else if c.score >= INFINITY {
-            -INFINITY
-        } else {
-            0
+        let (cluster, role, attribute) =
+            (self.cluster, colocation.primary_role, colocation.attribute);
+        let is_together =
+            if attribute.is_some() && cluster.release.role_colocations_use_node_attribute() {
+                let here = self.assignment.single_node(dependent);
+                self.instances_in_role(clone, role)
+                    .into_iter()
+                    .any(|(instance, there)| {
+                        !self.status.is_any_blocked(cluster, instance)
+                            && here.is_some_and(|here| cluster.same_place(here, there, attribute))
+                    })
+            } else {
+                let assignment = &self.assignment;
+                assignment
+                    .instance_beside(self.status, dependent, clone, role, When::Planned)
+                    .is_some()
+            };
+        let change = match (is_together, colocation.must_be_together()) {
+            (true, _) => colocation.score,
+            (false, true) => -INFINITY,
+            (false, false) => 0,
         };
-        let r = &mut self.rscs[dependent];
-        r.priority = score::add(r.priority, by);
-        by
-    }
-
-    /// Returns the primary's instance with the required role that is in the same place as the
-    /// dependent.
-    fn colocated_instance(
-        &self,
-        dependent: RscId,
-        primary: RscId,
-        c: &Colocation,
-    ) -> Option<RscId> {
-        let attribute = c.attribute.as_deref();
-        if attribute.is_none() || !self.rules.role_colocations_use_node_attribute() {
-            return self.compatible_instance(dependent, primary, c.primary_role, false);
-        }
-        let here = self.location(dependent, false)?;
-        self.instances(primary).into_iter().find(|i| {
-            !self.is_any_blocked(*i)
-                && self.role(*i, false) == c.primary_role
-                && self
-                    .location(*i, false)
-                    .is_some_and(|there| self.same_place(here, there, attribute))
-        })
+        self.add_priority(dependent, change);
+        change
     }
 }

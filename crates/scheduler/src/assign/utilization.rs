@@ -3,240 +3,229 @@
 //! Unless `placement-strategy` is `default`, a node without enough free capacity for a resource and
 //! those that must run with it is banned.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
-use core::cmp::Ordering;
+use core::cmp::Reverse;
 
-use super::colocation::ColocationEffect;
-use super::hash_order::hash_order;
-use super::inherited::Side;
-use super::preferences::{MergeOptions, PreferencePath, fraction};
-use crate::arena::{NodeId, RscId};
-use crate::cib::{INFINITY, Text};
-use crate::state::{Kind, PlacementStrategy, Table, WorkingSet};
+use super::Assigner;
+use super::colocation::Effect;
+use super::preferences::Merge;
+use crate::arena::{NodeId, ResourceId};
+use crate::cib::INFINITY;
+use crate::sort::merge_sort;
+use crate::state::{Amounts, PlacementStrategy, ResourceKind, Table};
 
-/// Amounts of capacity, by name.
-type Amounts = BTreeMap<Text, i64>;
-
-impl WorkingSet<'_> {
-    pub(super) fn consume_capacity(&mut self, rsc: RscId, node: NodeId) {
-        let need = self.rscs[rsc].utilization.clone();
-        for (name, amount) in need {
-            if let Some(left) = self.nodes[node].utilization.get_mut(&name) {
-                *left -= amount;
-            }
-        }
-    }
-
-    pub(super) fn release_capacity(&mut self, rsc: RscId, node: NodeId) {
-        let need = self.rscs[rsc].utilization.clone();
-        for (name, amount) in need {
-            if let Some(left) = self.nodes[node].utilization.get_mut(&name) {
-                *left += amount;
-            }
-        }
-    }
-
-    /// Orders the node with more free capacity first.
-    pub(super) fn compare_capacity(&self, a: NodeId, b: NodeId) -> Ordering {
-        let (x, y) = (&self.nodes[a].utilization, &self.nodes[b].utilization);
-        let names = x.keys().chain(y.keys().filter(|k| !x.contains_key(*k)));
-        let mut balance = 0;
-        for name in names {
-            let (m, n) = (x.get(name).unwrap_or(&0), y.get(name).unwrap_or(&0));
-            match m.cmp(n) {
-                Ordering::Greater => balance -= 1,
-                Ordering::Less => balance += 1,
-                Ordering::Equal => {}
-            }
-        }
-        balance.cmp(&0)
-    }
-
-    fn has_capacity(&self, node: NodeId, need: &Amounts) -> bool {
-        let capacity = &self.nodes[node].utilization;
-        need.iter()
-            .all(|(name, amount)| *amount <= capacity.get(name).copied().unwrap_or(0))
-    }
-
+impl Assigner<'_, '_> {
     /// Bans the nodes that lack the capacity for the resource and all resources that must run with
     /// it. If no node has that much, only the resource's own needs count, and the node with the
-    /// most free capacity is returned as the preferred one.
-    pub(super) fn ban_full_nodes(&mut self, rsc: RscId) -> Option<NodeId> {
-        if self.config.strategy == PlacementStrategy::Default {
+    /// most free capacity is returned as the preferred node.
+    pub(super) fn ban_full_nodes(&mut self, primitive: ResourceId) -> Option<NodeId> {
+        if self.cluster.config.strategy == PlacementStrategy::Default {
             return None;
         }
         let mut together = Vec::new();
-        self.colocated(rsc, rsc, &mut together);
-        let mut sum = Amounts::new();
-        for &other in &together {
-            self.add_need(other, &together, &mut sum);
+        self.collect_colocated(primitive, primitive, &mut together);
+        let mut needs = Amounts::new();
+        for &resource in &together {
+            self.add_needs(resource, &together, &mut needs);
         }
-        let candidates: Vec<NodeId> = self.rscs[rsc]
-            .allowed
+        let table = self.scores(primitive);
+        let is_candidate = |node: &NodeId| table.allows(*node) && self.status[*node].is_available();
+        let candidates: Vec<_> = table.nodes().filter(is_candidate).collect();
+        let mut roomiest = None;
+        if !candidates
             .iter()
-            .filter(|(n, s)| *s >= 0 && self.available(*n))
-            .map(|(n, _)| n)
-            .collect();
-        if candidates.iter().any(|n| self.has_capacity(*n, &sum)) {
-            for n in candidates {
-                if !self.has_capacity(n, &sum) {
-                    self.add_location_score(rsc, n, -INFINITY);
-                }
-            }
-            return None;
-        }
-        let mut most: Option<NodeId> = None;
-        let mut order = self.in_table_order(&self.rscs[rsc].allowed);
-        order.retain(|n| candidates.contains(n));
-        for n in order {
-            if most.is_none_or(|m| self.compare_capacity(n, m) == Ordering::Less) {
-                most = Some(n);
-            }
-        }
-        let alone = self.rscs[rsc].utilization.clone();
-        for n in candidates {
-            if !self.has_capacity(n, &alone) {
-                self.add_location_score(rsc, n, -INFINITY);
-            }
-        }
-        most
-    }
-
-    /// Returns the nodes of a table in the order in which Pacemaker compares their capacities.
-    /// Among equal nodes, the first wins.
-    pub(super) fn in_table_order(&self, table: &Table) -> Vec<NodeId> {
-        let nodes = table.nodes();
-        let ids: Vec<&str> = nodes.iter().map(|n| &*self.nodes[*n].id).collect();
-        let order = hash_order(&ids).into_iter();
-        order.map(|place| nodes[place]).collect()
-    }
-
-    /// Collects all resources that must be on the same node.
-    fn colocated(&self, rsc: RscId, origin: RscId, found: &mut Vec<RscId>) {
-        if found.contains(&rsc) {
-            return;
-        }
-        let r = &self.rscs[rsc];
-        if r.kind == Kind::Group {
-            found.push(rsc);
-            let cloned = r.parent.is_some();
-            if r.group_colocated || cloned {
-                for c in &r.children {
-                    self.colocated(*c, origin, found);
-                }
-            }
-        } else {
-            found.push(rsc);
-        }
-        for id in self.colocations_of(rsc, Side::Dependent) {
-            let c = &self.colocations[id];
-            if c.primary != origin
-                && c.score >= INFINITY
-                && self.colocation_effect(rsc, c.primary, c, true) == ColocationEffect::Location
-            {
-                self.colocated(c.primary, origin, found);
-            }
-        }
-        for id in self.colocations_of(rsc, Side::Primary) {
-            let c = &self.colocations[id];
-            if c.dependent == origin || self.in_clone(rsc) && !self.in_clone(c.dependent) {
-                continue;
-            }
-            if c.score >= INFINITY
-                && self.colocation_effect(c.dependent, rsc, c, true) == ColocationEffect::Location
-            {
-                self.colocated(c.dependent, origin, found);
-            }
-        }
-    }
-
-    fn in_clone(&self, rsc: RscId) -> bool {
-        self.clone_of(rsc).is_some()
-    }
-
-    /// Adds the requirements of resources that are not assigned yet, each counted once.
-    fn add_need(&self, rsc: RscId, all: &[RscId], sum: &mut Amounts) {
-        let r = &self.rscs[rsc];
-        if !r.awaits_assignment {
-            return;
-        }
-        match r.kind {
-            Kind::Primitive => {
-                for (name, amount) in &r.utilization {
-                    *sum.entry(name.clone()).or_insert(0) += amount;
-                }
-            }
-            Kind::Group => {
-                let cloned = r.parent.is_some_and(|p| self.rscs[p].kind == Kind::Clone);
-                let members: &[RscId] = if r.group_colocated || cloned {
-                    &r.children
+            .any(|node| self.has_capacity(*node, &needs))
+        {
+            needs.clone_from(&self.cluster[primitive].utilization);
+            let nodes = self
+                .assignment
+                .in_hash_order(table)
+                .into_iter()
+                .map(|(node, _)| node);
+            roomiest = nodes.filter(is_candidate).reduce(|best, node| {
+                if self.assignment.compare_capacity(node, best).is_lt() {
+                    node
                 } else {
-                    r.children.get(..1).unwrap_or(&[])
+                    best
+                }
+            });
+        }
+        for node in candidates {
+            if !self.has_capacity(node, &needs) {
+                self.scores_mut(primitive).set(node, -INFINITY);
+            }
+        }
+        roomiest
+    }
+
+    fn has_capacity(&self, node: NodeId, needs: &Amounts) -> bool {
+        let free = &self.assignment.loads[node].free;
+        needs
+            .iter()
+            .all(|(name, amount)| amount <= free.get(name).unwrap_or(&0))
+    }
+
+    /// Collects `resource` and all resources that must be on the same node, starting from `origin`.
+    fn collect_colocated(
+        &self,
+        resource: ResourceId,
+        origin: ResourceId,
+        found: &mut Vec<ResourceId>,
+    ) {
+        if found.contains(&resource) {
+            return;
+        }
+        found.push(resource);
+        let cluster = self.cluster;
+        if self.keeps_members_together(resource) {
+            for &member in &cluster[resource].children {
+                self.collect_colocated(member, origin, found);
+            }
+        }
+        for colocation in self.as_dependent(resource) {
+            if colocation.must_be_together()
+                && colocation.primary != origin
+                && self.effect(resource, colocation.primary, &colocation) == Effect::Node
+            {
+                self.collect_colocated(colocation.primary, origin, found);
+            }
+        }
+        let is_cloned = |id| cluster.clone_of(id).is_some();
+        for colocation in self.as_primary(resource) {
+            // A single dependent of a clone needs room beside one instance, not beside each.
+            let follows_any_instance = is_cloned(resource) && !is_cloned(colocation.dependent);
+            if colocation.must_be_together()
+                && colocation.dependent != origin
+                && !follows_any_instance
+                && self.effect(colocation.dependent, resource, &colocation) == Effect::Node
+            {
+                self.collect_colocated(colocation.dependent, origin, found);
+            }
+        }
+    }
+
+    /// Returns true for a group that is colocated, or is an instance of a clone.
+    fn keeps_members_together(&self, resource: ResourceId) -> bool {
+        let config = &self.cluster[resource];
+        config.is_group() && (config.group_options().colocated || config.parent.is_some())
+    }
+
+    /// Adds the needs of a resource that is not assigned yet. Its parts that are in `counted` are
+    /// left out, so that each counts once.
+    fn add_needs(&self, resource: ResourceId, counted: &[ResourceId], needs: &mut Amounts) {
+        // What is assigned has already been taken from the free capacity.
+        if !self.progress[resource].awaits_assignment {
+            return;
+        }
+        let config = &self.cluster[resource];
+        let children = self.assignment.children(resource);
+        match config.kind() {
+            ResourceKind::Primitive => {
+                for (name, amount) in &config.utilization {
+                    *needs.entry(name.clone()).or_insert(0) += amount;
+                }
+            }
+            ResourceKind::Group => {
+                let reach = if self.keeps_members_together(resource) {
+                    children.len()
+                } else {
+                    1
                 };
-                for m in members.iter().filter(|m| !all.contains(m)) {
-                    self.add_need(*m, all, sum);
+                for member in children
+                    .iter()
+                    .take(reach)
+                    .filter(|id| !counted.contains(id))
+                {
+                    self.add_needs(*member, counted, needs);
                 }
             }
-            Kind::Clone => {
-                let there = r.children.iter().any(|c| {
-                    all.contains(c) || self.rscs[*c].children.iter().any(|g| all.contains(g))
-                });
-                if let Some(first) = r.children.first().filter(|_| !there) {
-                    self.add_need(*first, all, sum);
+            // One node only gets one instance or replica.
+            ResourceKind::Clone => {
+                let is_counted = counted
+                    .iter()
+                    .any(|id| self.cluster.is_inside(*id, resource));
+                if let Some(&first) = children.first().filter(|_| !is_counted) {
+                    self.add_needs(first, counted, needs);
                 }
             }
-            Kind::Bundle => {
-                if let Some(replica) = r.replicas.first() {
-                    self.add_need(replica.container, all, sum);
+            ResourceKind::Bundle => {
+                if let Some(replica) = config.replicas().first() {
+                    self.add_needs(replica.container, counted, needs);
                 }
             }
         }
     }
 
-    /// Returns the resource's own scores, plus those of the resources it depends on, multiplied by
-    /// their factors.
-    pub(super) fn merged_scores(&mut self, rsc: RscId) -> Table {
-        let start = match self.rscs[rsc].kind {
-            // The last member is colocated, directly or indirectly, with all others.
-            Kind::Group => self.rscs[rsc].children.last().copied().unwrap_or(rsc),
-            _ => rsc,
-        };
-        let mut table = self.rscs[start].allowed.clone();
-        self.rscs[rsc].being_merged = true;
-        self.add_primaries(start, &mut table, 1.0);
-        if start != rsc && !self.rules.colocations_are_inherited() {
-            self.add_primaries(rsc, &mut table, 1.0);
+    /// Sorts the top-level resources for when capacity matters, so that whoever comes late may find
+    /// no room. First is the highest priority, then the highest score on the current node, then the
+    /// highest scores on the best nodes.
+    pub(super) fn sort_by_scores(&mut self) {
+        let cluster = self.cluster;
+        let nodes = cluster.sorted_nodes.iter();
+        let mut nodes: Vec<_> = nodes.map(|node| (*node, cluster[*node].score)).collect();
+        merge_sort(&mut nodes, &mut |one, other| {
+            self.assignment.compare_nodes(self.status, one, other, None)
+        });
+        let mut order = cluster.top_level.clone();
+        order.sort_by_cached_key(|&resource| {
+            let table = self.scores_with_primaries(resource);
+            let score = |node: NodeId| table.get(node).unwrap_or(-INFINITY);
+            let current = self.status[resource].running_on.first().copied();
+            let scores: Vec<_> = nodes.iter().map(|(node, _)| score(*node)).collect();
+            Reverse((
+                cluster[resource].priority,
+                current.map_or(-INFINITY, score),
+                scores,
+            ))
+        });
+        self.assignment.order = order;
+    }
+
+    /// Returns the resource's own scores, plus the weighted scores of the resources it depends on.
+    fn scores_with_primaries(&mut self, resource: ResourceId) -> Table {
+        let config = &self.cluster[resource];
+        // The last member is colocated, directly or indirectly, with all others.
+        let last = config
+            .children
+            .last()
+            .copied()
+            .filter(|_| config.is_group());
+        let mut table = self.scores(last.unwrap_or(resource)).clone();
+        self.progress[resource].being_merged = true;
+        if let Some(last) = last {
+            self.add_primaries(last, &mut table, 1.0);
         }
-        self.rscs[rsc].being_merged = false;
+        if last.is_none() || !self.cluster.release.colocations_are_inherited() {
+            self.add_primaries(resource, &mut table, 1.0);
+        }
+        self.progress[resource].being_merged = false;
         table
     }
 
-    fn add_primaries(&mut self, rsc: RscId, table: &mut Table, factor: f32) {
-        for id in self.colocations_of(rsc, Side::Dependent) {
-            let c = &self.colocations[id];
-            let (primary, by) = (c.primary, factor * fraction(c.score));
-            if self.rscs[primary].being_merged {
+    fn add_primaries(&mut self, resource: ResourceId, table: &mut Table, factor: f32) {
+        for colocation in self.as_dependent(resource) {
+            let primary = colocation.primary;
+            // A cycle of colocations has led back to this primary.
+            if core::mem::replace(&mut self.progress[primary].being_merged, true) {
                 continue;
             }
-            self.rscs[primary].being_merged = true;
-            let mut work = table.clone();
-            let source = match self.rscs[primary].kind {
-                Kind::Group => self.rscs[primary]
-                    .children
-                    .first()
-                    .copied()
-                    .unwrap_or(primary),
-                _ => primary,
-            };
-            let path =
-                PreferencePath::new(id, c.score, MergeOptions::default()).extended_by(id, by);
-            self.add_matching(source, &mut work, path);
-            if self.any_available(&work) {
-                self.add_primaries(source, &mut work, by);
-                *table = work;
+            // A group's scores are with its first member.
+            let config = &self.cluster[primary];
+            let first = config
+                .children
+                .first()
+                .copied()
+                .filter(|_| config.is_group());
+            let source = first.unwrap_or(primary);
+            let mut merge = Merge::new(colocation);
+            merge.factor *= factor;
+            let mut merged = table.clone();
+            self.add_weighted_scores(source, &mut merged, merge);
+            if self.status.has_usable_node(&merged) {
+                self.add_primaries(source, &mut merged, merge.factor);
+                *table = merged;
             }
-            self.rscs[primary].being_merged = false;
+            self.progress[primary].being_merged = false;
         }
     }
 }

@@ -1,17 +1,48 @@
-//! Expands a configured order constraint, which may have resource sets or tags, into orderings
-//! between pairs of tasks.
+//! Expands a configured order constraint, which may have resource sets or tags, into orders between
+//! pairs of tasks.
 //!
-//! A symmetrical constraint also yields the inverse ordering: if A starts before B, then B stops
+//! A symmetrical constraint also yields the inverse order: if A starts before B, then B stops
 //! before A.
 
-use alloc::borrow::Cow;
 use alloc::format;
+use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 
-use crate::arena::RscId;
-use crate::cib::value::{is_true, leading_integer, parse_bool, parse_score};
-use crate::cib::{self, Attrs, ResourceSet};
-use crate::state::{Endpoint, Kind, OrderFlags, Task, WorkingSet, task};
+use super::colocation::Colocation;
+use super::names::{Names, is_on};
+use crate::arena::ResourceId;
+use crate::cib::value::{is_true, leading_integer, parse_score};
+use crate::cib::{self, Attrs, INFINITY, ResourceSet};
+use crate::state::{OrderFlags, Role, Task};
+
+/// A task of a resource, on whichever node it happens.
+type Side = (ResourceId, Task);
+
+#[derive(Clone, Debug)]
+pub(crate) enum Order {
+    Pair {
+        first: Side,
+        then: Side,
+        flags: OrderFlags,
+    },
+    /// All of `thens` wait until `needed` of `firsts` are complete.
+    AfterSome {
+        /// The name of the pseudo action that counts them.
+        name: String,
+        needed: u32,
+        firsts: Vec<Side>,
+        thens: Vec<Side>,
+        flags: OrderFlags,
+    },
+}
+
+impl Order {
+    /// Returns true if the order is about no resource at all.
+    pub(crate) fn is_empty(&self) -> bool {
+        matches!(self, Self::AfterSome { firsts, thens, .. } if firsts.is_empty() && thens.is_empty())
+    }
+}
 
 /// The `kind` of an order constraint.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,312 +55,267 @@ enum OrderKind {
     Serialize,
 }
 
-/// Which direction of a constraint an ordering is for.
+/// Which direction of a constraint an order is for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Symmetry {
+enum Direction {
     /// The only direction of a constraint that isn't symmetrical.
-    None,
-    /// The configured direction; the inverse is added too.
+    Only,
+    /// The configured direction of a symmetrical constraint.
     Forward,
-    /// The inverse direction.
     Inverse,
 }
 
-impl WorkingSet<'_> {
-    pub(super) fn expand_order(&mut self, o: &cib::Order) {
-        let kind = kind_of(&o.attrs, None);
-        let symmetrical = o
-            .attrs
-            .get("symmetrical")
-            .and_then(parse_bool)
-            .unwrap_or(kind != OrderKind::Serialize);
-        let symmetry = if symmetrical && kind != OrderKind::Serialize {
-            Symmetry::Forward
-        } else {
-            Symmetry::None
-        };
-        if !o.sets.is_empty() {
-            self.order_sets(&o.sets, kind, symmetry);
-            return;
-        }
-        let (Some(first), Some(then)) = (o.attrs.get("first"), o.attrs.get("then")) else {
-            return;
-        };
-        let action = |name: &str, default: &str| {
-            let mut attrs = Attrs::default();
-            attrs.set("action", o.attrs.get(name).unwrap_or(default));
-            if let Some(all) = o
-                .attrs
-                .get("require-all")
-                .filter(|_| name == "first-action")
-            {
-                attrs.set("require-all", all);
-            }
-            attrs
-        };
-        let first_attrs = action("first-action", "start");
-        let then_attrs = action("then-action", first_attrs.get("action").unwrap_or("start"));
-        if let Some(sets) = self.tag_sets(first, &first_attrs, then, &then_attrs) {
-            self.order_sets(&sets, kind, symmetry);
-            return;
-        }
-        if let (Some(first), Some(then)) = (self.constraint_rsc(first), self.constraint_rsc(then)) {
-            let tasks = (
-                task::from_name(first_attrs.get("action").unwrap_or("start")),
-                task::from_name(then_attrs.get("action").unwrap_or("start")),
-            );
-            self.order_pair(o, &(first, tasks.0), &(then, tasks.1), kind, symmetry);
-        }
-    }
-
-    fn order_pair(
-        &mut self,
-        o: &cib::Order,
-        first: &(RscId, Task),
-        then: &(RscId, Task),
-        kind: OrderKind,
-        symmetry: Symmetry,
-    ) {
-        // With the deprecated `restart-type=restart`, the second resource restarts with the first
-        // even if the ordering is optional.
-        let restarts = kind == OrderKind::Optional && self.rscs[then.0].restart_type;
-        let mut flags = flags_of(kind, &first.1, symmetry);
-        if restarts {
-            flags |= OrderFlags::REQUIRES_THEN;
-        }
-        let needed = self.needed_instances(first.0, &o.attrs);
-        if needed > 0 {
-            self.order_some_instances(o.attrs.id(), first, then, flags, needed);
-        } else {
-            self.order_tasks(first.0, first.1.clone(), then.0, then.1.clone(), flags);
-        }
-        if symmetry != Symmetry::Forward {
-            return;
-        }
-        if let (Some(undo_then), Some(undo_first)) =
-            (task::inverse(&then.1), task::inverse(&first.1))
-        {
-            let mut flags = flags_of(kind, undo_first, Symmetry::Inverse);
-            if restarts {
-                flags |= OrderFlags::REQUIRES_FIRST;
-            }
-            self.order_tasks(
-                then.0,
-                Cow::Borrowed(undo_then),
-                first.0,
-                Cow::Borrowed(undo_first),
-                flags,
-            );
-        }
-    }
-
-    /// Returns how many instances of the clone `first` must have run before the second action, or 0
-    /// if all are needed.
-    fn needed_instances(&self, first: RscId, attrs: &Attrs) -> u32 {
-        let r = &self.rscs[first];
-        if r.kind != Kind::Clone {
-            return 0;
-        }
-        if let Some(min) = r.meta("clone-min") {
-            return u32::try_from(leading_integer(min)).unwrap_or(0);
-        }
-        let all = attrs
-            .get("require-all")
-            .and_then(parse_bool)
-            .unwrap_or(true);
-        u32::from(!all)
-    }
-
-    /// Orders `then` after at least `needed` instances of the clone `first`, by means of a pseudo
-    /// action that counts them.
-    fn order_some_instances(
-        &mut self,
-        id: &str,
-        first: &(RscId, Task),
-        then: &(RscId, Task),
-        flags: OrderFlags,
-        needed: u32,
-    ) {
-        let met = self.pseudo_action(&format!("clone-one-or-more:{id}"));
-        self.actions[met].required_predecessors = needed;
-        self.actions[met].needs_only_some = true;
-        for child in self.children(first.0) {
-            self.record_order(
-                Endpoint::task(child, first.1.clone()),
-                Endpoint::Action(met),
-                OrderFlags::ONE_OR_MORE | OrderFlags::KEEPS_THEN_IN_GRAPH,
-            );
-        }
-        self.record_order(
-            Endpoint::Action(met),
-            Endpoint::task(then.0, then.1.clone()),
-            flags | OrderFlags::NEEDS_RUNNABLE_FIRST,
-        );
-    }
-
-    fn order_sets(&mut self, sets: &[ResourceSet], kind: OrderKind, symmetry: Symmetry) {
-        let mut last: Option<&ResourceSet> = None;
-        for set in sets {
-            self.order_within(set, kind, symmetry);
-            if let Some(last) = last {
-                self.order_between(last, set, kind, symmetry);
-                if symmetry == Symmetry::Forward {
-                    self.order_between(set, last, kind, Symmetry::Inverse);
-                }
-            }
-            last = Some(set);
-        }
-    }
-
-    fn order_within(&mut self, set: &ResourceSet, kind: OrderKind, symmetry: Symmetry) {
-        let kind = kind_of(&set.attrs, Some(kind));
-        let action = task::from_name(set.attrs.get("action").unwrap_or("start"));
-        let members = self.set_members(set);
-        let flags = flags_of(kind, &action, symmetry);
-        if kind == OrderKind::Serialize {
-            for (i, &first) in members.iter().enumerate() {
-                for &then in &members[i + 1..] {
-                    self.order_tasks(first, action.clone(), then, action.clone(), flags);
-                }
-            }
-        } else if sequential(set) {
-            for two in members.windows(2) {
-                self.order_tasks(two[0], action.clone(), two[1], action.clone(), flags);
-            }
-        }
-        if symmetry != Symmetry::Forward || !sequential(set) {
-            return;
-        }
-        let Some(undo) = task::inverse(&action) else {
-            return;
-        };
-        let flags = flags_of(kind, undo, Symmetry::Inverse);
-        for two in members.windows(2) {
-            self.order_tasks(
-                two[1],
-                Cow::Borrowed(undo),
-                two[0],
-                Cow::Borrowed(undo),
-                flags,
-            );
-        }
-    }
-
-    fn order_between(
-        &mut self,
-        one: &ResourceSet,
-        two: &ResourceSet,
-        kind: OrderKind,
-        symmetry: Symmetry,
-    ) {
-        let inverse = symmetry == Symmetry::Inverse;
-        let action = |set: &ResourceSet| {
-            let written = task::from_name(set.attrs.get("action").unwrap_or("start"));
-            if inverse {
-                task::inverse(&written).map(Cow::Borrowed)
-            } else {
-                Some(written)
-            }
-        };
-        let (Some(first), Some(then)) = (action(one), action(two)) else {
-            return;
-        };
-        let flags = flags_of(kind, &first, symmetry);
-        let all = one
-            .attrs
-            .get("require-all")
-            .and_then(parse_bool)
-            .unwrap_or(true);
-        if !all && !inverse {
-            self.order_any(one, &first, two, &then, flags);
-            return;
-        }
-        let pick = |c: &Self, set: &ResourceSet, last: bool| -> Vec<RscId> {
-            let members = c.set_members(set);
-            // Members are ordered individually, unless the set is explicitly sequential.
-            if !set
-                .attrs
-                .get("sequential")
-                .is_some_and(|s| is_true(Some(s)))
-            {
-                return members;
-            }
-            let one = if last {
-                members.last()
-            } else {
-                members.first()
-            };
-            one.copied().into_iter().collect()
-        };
-        let firsts = pick(self, one, !inverse);
-        let thens = pick(self, two, inverse);
-        for f in firsts {
-            for &t in &thens {
-                self.order_tasks(f, first.clone(), t, then.clone(), flags);
-            }
-        }
-    }
-
-    /// Orders two sets if one member of the first is enough.
-    fn order_any(
-        &mut self,
-        one: &ResourceSet,
-        first: &Task,
-        two: &ResourceSet,
-        then: &Task,
-        flags: OrderFlags,
-    ) {
-        let met = self.pseudo_action(&format!("one-or-more:{}", one.attrs.id()));
-        self.actions[met].needs_only_some = true;
-        for f in self.set_members(one) {
-            self.record_order(
-                Endpoint::task(f, first.clone()),
-                Endpoint::Action(met),
-                OrderFlags::ONE_OR_MORE | OrderFlags::KEEPS_THEN_IN_GRAPH,
-            );
-        }
-        for t in self.set_members(two) {
-            self.record_order(
-                Endpoint::Action(met),
-                Endpoint::task(t, then.clone()),
-                flags | OrderFlags::NEEDS_RUNNABLE_FIRST,
-            );
-        }
-    }
+/// Collects the orders of one constraint.
+struct Orders<'n> {
+    names: Names<'n>,
+    kind: OrderKind,
+    /// `Only` or `Forward`.
+    direction: Direction,
+    found: Vec<Order>,
 }
 
-fn sequential(set: &ResourceSet) -> bool {
-    set.attrs
-        .get("sequential")
-        .and_then(parse_bool)
-        .unwrap_or(true)
-}
-
-fn kind_of(attrs: &Attrs, default: Option<OrderKind>) -> OrderKind {
-    match attrs.get("kind") {
-        Some(k) if k.eq_ignore_ascii_case("optional") => OrderKind::Optional,
-        Some(k) if k.eq_ignore_ascii_case("serialize") => OrderKind::Serialize,
-        Some(_) => OrderKind::Mandatory,
-        None => match (attrs.get("score"), default) {
-            (Some(s), _) if parse_score(s) == 0 => OrderKind::Optional,
-            (_, Some(d)) => d,
-            _ => OrderKind::Mandatory,
+pub(super) fn expand(names: Names<'_>, element: &cib::Order) -> Vec<Order> {
+    let kind = kind_of(&element.attrs, OrderKind::Mandatory);
+    let is_symmetrical = kind != OrderKind::Serialize && is_on(&element.attrs, "symmetrical");
+    let mut orders = Orders {
+        names,
+        kind,
+        direction: if is_symmetrical {
+            Direction::Forward
+        } else {
+            Direction::Only
         },
+        found: Vec::new(),
+    };
+    if element.sets.is_empty() {
+        orders.add_sides(&element.attrs);
+    } else {
+        orders.add_sets(&element.sets);
+    }
+    orders.found
+}
+
+/// Returns the orders for two resources that must not run together: on any one node, each must
+/// leave its role before the other takes on its own.
+pub(super) fn for_anti_colocation(colocation: &Colocation<'_>) -> Vec<Order> {
+    let mut orders = Vec::new();
+    if colocation.score > -INFINITY {
+        return orders;
+    }
+    let dependent = (colocation.dependent, colocation.dependent_role);
+    let primary = (colocation.primary, colocation.primary_role);
+    for ((first, first_role), (then, then_role)) in [(dependent, primary), (primary, dependent)] {
+        let leaving: &[Task] = match first_role {
+            Role::Promoted => &[Task::Demote],
+            Role::Unpromoted => &[Task::Stop, Task::Promote],
+            _ => &[Task::Stop],
+        };
+        let entering: &[Task] = match then_role {
+            Role::Promoted => &[Task::Promote],
+            Role::Unpromoted => &[Task::Start, Task::Demote],
+            _ => &[Task::Start],
+        };
+        for leave in leaving {
+            orders.extend(entering.iter().map(|enter| Order::Pair {
+                first: (first, leave.clone()),
+                then: (then, enter.clone()),
+                flags: OrderFlags::ANTI_COLOCATION,
+            }));
+        }
+    }
+    orders
+}
+
+impl Orders<'_> {
+    fn add(&mut self, first: Side, then: Side, flags: OrderFlags) {
+        self.found.push(Order::Pair { first, then, flags });
+    }
+
+    /// Expands a constraint that names its two sides in `first` and `then`.
+    fn add_sides(&mut self, attrs: &Attrs) {
+        let names = self.names;
+        let (Some(first), Some(then)) = (attrs.get("first"), attrs.get("then")) else {
+            return;
+        };
+        let first_action = attrs.get("first-action").unwrap_or("start");
+        let then_action = attrs.get("then-action").unwrap_or(first_action);
+        let (mut first_attrs, mut then_attrs) = (Attrs::default(), Attrs::default());
+        first_attrs.set("action", first_action);
+        then_attrs.set("action", then_action);
+        if let Some(require_all) = attrs.get("require-all") {
+            first_attrs.set("require-all", require_all);
+        }
+        if let Some(sets) = names.as_sets([(first, first_attrs), (then, then_attrs)]) {
+            self.add_sets(&sets);
+        } else if let Some((first, then)) = names.resource(first).zip(names.resource(then)) {
+            let first = (first, Task::from_name(first_action));
+            self.add_pair(attrs, first, (then, Task::from_name(then_action)));
+        }
+    }
+
+    fn add_pair(&mut self, attrs: &Attrs, first: Side, then: Side) {
+        let cluster = self.names.cluster;
+        // With the deprecated `restart-type=restart`, the second resource restarts with the first
+        // even if the order is optional.
+        let restarts = self.kind == OrderKind::Optional && cluster[then.0].restarts_with_first;
+        let if_restarts = |flags| if restarts { flags } else { OrderFlags::NONE };
+        let inverse = then.1.inverse().map(|task| (then.0, task));
+        let inverse = inverse.zip(first.1.inverse().map(|task| (first.0, task)));
+        let flags =
+            flags_of(self.kind, &first.1, self.direction) | if_restarts(OrderFlags::REQUIRES_THEN);
+        if let Some(needed) = self.needed_instances(first.0, attrs) {
+            let instances = cluster[first.0].children.iter();
+            self.found.push(Order::AfterSome {
+                name: format!("clone-one-or-more:{}", attrs.id()),
+                needed,
+                firsts: instances
+                    .map(|instance| (*instance, first.1.clone()))
+                    .collect(),
+                thens: vec![then],
+                flags,
+            });
+        } else {
+            self.add(first, then, flags);
+        }
+        if let Some((first, then)) = inverse.filter(|_| self.direction == Direction::Forward) {
+            let flags = flags_of(self.kind, &first.1, Direction::Inverse);
+            self.add(first, then, flags | if_restarts(OrderFlags::REQUIRES_FIRST));
+        }
+    }
+
+    /// If `first` is a clone of which some instances are enough, returns their number.
+    fn needed_instances(&self, first: ResourceId, attrs: &Attrs) -> Option<u32> {
+        let clone = Some(&self.names.cluster[first]).filter(|first| first.is_clone())?;
+        match clone.meta("clone-min") {
+            Some(min) => u32::try_from(leading_integer(min))
+                .ok()
+                .filter(|min| *min > 0),
+            None => (!is_on(attrs, "require-all")).then_some(1),
+        }
+    }
+
+    fn add_sets(&mut self, sets: &[ResourceSet]) {
+        for (index, set) in sets.iter().enumerate() {
+            self.add_within(set);
+            if let Some(previous) = sets[..index].last() {
+                self.add_between(previous, set, self.direction);
+                if self.direction == Direction::Forward {
+                    self.add_between(set, previous, Direction::Inverse);
+                }
+            }
+        }
+    }
+
+    fn add_within(&mut self, set: &ResourceSet) {
+        let kind = kind_of(&set.attrs, self.kind);
+        let task = task_of(set);
+        let members = self.names.members(set);
+        let flags = flags_of(kind, &task, self.direction);
+        let is_sequential = is_on(&set.attrs, "sequential");
+        for (index, &first) in members.iter().enumerate() {
+            // A chain doesn't keep two members apart if the member between them has nothing to do.
+            let reach = match kind {
+                OrderKind::Serialize => members.len(),
+                _ => usize::from(is_sequential),
+            };
+            for &then in members.iter().skip(index + 1).take(reach) {
+                self.add((first, task.clone()), (then, task.clone()), flags);
+            }
+        }
+        let has_inverse = is_sequential && self.direction == Direction::Forward;
+        if let Some(undo) = task.inverse().filter(|_| has_inverse) {
+            let flags = flags_of(kind, &undo, Direction::Inverse);
+            for pair in members.windows(2) {
+                self.add((pair[1], undo.clone()), (pair[0], undo.clone()), flags);
+            }
+        }
+    }
+
+    fn add_between(&mut self, earlier: &ResourceSet, later: &ResourceSet, direction: Direction) {
+        let is_inverse = direction == Direction::Inverse;
+        let task = |set| {
+            if is_inverse {
+                task_of(set).inverse()
+            } else {
+                Some(task_of(set))
+            }
+        };
+        let (Some(first_task), Some(then_task)) = (task(earlier), task(later)) else {
+            return;
+        };
+        let flags = flags_of(self.kind, &first_task, direction);
+        // Each list is in the order in which its members act.
+        let sides = |set, task: &Task| {
+            let members = self.names.members(set).into_iter();
+            members
+                .map(|member| (member, task.clone()))
+                .collect::<Vec<_>>()
+        };
+        let (mut firsts, mut thens) = (sides(earlier, &first_task), sides(later, &then_task));
+        if !is_inverse && !is_on(&earlier.attrs, "require-all") {
+            let name = format!("one-or-more:{}", earlier.attrs.id());
+            self.found.push(Order::AfterSome {
+                name,
+                needed: 1,
+                firsts,
+                thens,
+                flags,
+            });
+            return;
+        }
+        // A chain is represented by the member at its end. Pacemaker only does so if `sequential`
+        // is written out, although it is the default.
+        if is_true(earlier.attrs.get("sequential")) {
+            keep_end(&mut firsts, !is_inverse);
+        }
+        if is_true(later.attrs.get("sequential")) {
+            keep_end(&mut thens, is_inverse);
+        }
+        for first in firsts {
+            for then in &thens {
+                self.add(first.clone(), then.clone(), flags);
+            }
+        }
     }
 }
 
-/// Returns the flags for an ordering whose first task is `first`. They always include `OPTIONAL`,
-/// so `order_actions` treats a later constraint on the same two actions as a duplicate.
-fn flags_of(kind: OrderKind, first: &str, symmetry: Symmetry) -> OrderFlags {
-    let more = match (kind, symmetry) {
+/// Keeps only the last side if `last` is true, and otherwise only the first.
+fn keep_end(sides: &mut Vec<Side>, last: bool) {
+    if last {
+        sides.reverse();
+    }
+    sides.truncate(1);
+}
+
+fn task_of(set: &ResourceSet) -> Task {
+    Task::from_name(set.attrs.get("action").unwrap_or("start"))
+}
+
+fn kind_of(attrs: &Attrs, default: OrderKind) -> OrderKind {
+    match attrs.get("kind") {
+        Some(kind) if kind.eq_ignore_ascii_case("optional") => OrderKind::Optional,
+        Some(kind) if kind.eq_ignore_ascii_case("serialize") => OrderKind::Serialize,
+        Some(_) => OrderKind::Mandatory,
+        // Before `kind` existed, a score of 0 made an order optional.
+        None if attrs.get("score").map(parse_score) == Some(0) => OrderKind::Optional,
+        None => default,
+    }
+}
+
+/// Returns the flags for an order whose first task is `first`. They always include `OPTIONAL`, so
+/// `Actions::link` treats a later constraint on the same two actions as a duplicate.
+fn flags_of(kind: OrderKind, first: &Task, direction: Direction) -> OrderFlags {
+    let more = match (kind, direction) {
         (OrderKind::Optional, _) => OrderFlags::NONE,
         (OrderKind::Serialize, _) => OrderFlags::SERIALIZE,
-        (OrderKind::Mandatory, Symmetry::None) => OrderFlags::ASYMMETRICAL,
-        (OrderKind::Mandatory, Symmetry::Forward) if matches!(first, "start" | "promote") => {
+        (OrderKind::Mandatory, Direction::Only) => OrderFlags::ASYMMETRICAL,
+        (OrderKind::Mandatory, Direction::Forward)
+            if matches!(first, Task::Start | Task::Promote) =>
+        {
             OrderFlags::REQUIRES_THEN | OrderFlags::NEEDS_RUNNABLE_FIRST
         }
-        (OrderKind::Mandatory, Symmetry::Forward) => OrderFlags::REQUIRES_THEN,
-        (OrderKind::Mandatory, Symmetry::Inverse) => OrderFlags::REQUIRES_FIRST,
+        (OrderKind::Mandatory, Direction::Forward) => OrderFlags::REQUIRES_THEN,
+        (OrderKind::Mandatory, Direction::Inverse) => OrderFlags::REQUIRES_FIRST,
     };
     OrderFlags::OPTIONAL | more
 }

@@ -19,7 +19,7 @@ pub fn matches_pattern(pattern: &str, name: &str) -> bool {
 }
 
 /// Compiles a pattern. The error completes a sentence that begins with the pattern.
-pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
+pub(crate) fn compile(pattern: &str) -> Result<Regex, &'static str> {
     let mut translated = String::new();
     let mut chars = pattern.chars();
     // Where each group that is still open begins in `translated`.
@@ -64,7 +64,7 @@ pub(super) fn compile(pattern: &str) -> Result<Regex, &'static str> {
 
 /// Returns a letter that the pattern escapes as if it were a Perl class or anchor, such as `\d`. In
 /// POSIX it only matches itself.
-pub(super) fn perl_escape(pattern: &str) -> Option<char> {
+pub(crate) fn perl_escape(pattern: &str) -> Option<char> {
     let mut escapes = ['d', 'D', 'A', 'z', 'Z'].into_iter();
     escapes.find(|letter| pattern.contains(&format!("\\{letter}")))
 }

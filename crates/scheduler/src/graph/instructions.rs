@@ -5,12 +5,14 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::ToString;
 
-use super::notify_vars::NotifyVars;
-use crate::arena::{ActionId, RscId};
+use super::notify_vars;
+use crate::arena::ResourceId;
 use crate::cib::Text;
 use crate::cib::value::parse_ms;
-use crate::rule::date;
-use crate::state::{WorkingSet, digest};
+use crate::rule::{Values, date};
+use crate::state::{
+    Action, Actions, Cluster, DEFAULT_TIMEOUT_MS, Invocation, Status, Task, digest,
+};
 
 /// Instructions for an agent to carry out one action; created if
 /// [`Options::instructions`](crate::Options::instructions) is set.
@@ -32,7 +34,7 @@ pub struct Instructions {
 }
 
 /// Resource meta attributes that are passed to the agent.
-const SEEN: [&str; 9] = [
+const PASSED_TO_AGENT: [&str; 9] = [
     "allow-migrate",
     "clone-max",
     "clone-node-max",
@@ -44,104 +46,148 @@ const SEEN: [&str; 9] = [
     "ringwright-lease",
 ];
 
-impl WorkingSet<'_> {
-    /// Returns the agent's instructions, or `None` if no agent is involved.
-    pub(super) fn instructions_for(
-        &self,
-        id: ActionId,
-        notify_vars: &mut BTreeMap<RscId, NotifyVars>,
-    ) -> Option<Instructions> {
-        let a = &self.actions[id];
-        let (rsc, node) = (a.rsc?, a.node?);
-        let r = &self.rscs[rsc];
-        if a.pseudo || !r.is_primitive() {
-            return None;
+/// The default timeout for a systemd unit, in milliseconds. systemd itself waits 90 s.
+const UNIT_TIMEOUT_MS: u32 = 100_000;
+
+pub(super) struct Instructor<'i> {
+    cluster: &'i Cluster<'i>,
+    status: &'i Status,
+    actions: &'i Actions,
+    /// The `notify_…` variables of each clone, which are computed once.
+    notify_vars: BTreeMap<ResourceId, Values>,
+}
+
+impl<'i> Instructor<'i> {
+    pub(super) fn new(cluster: &'i Cluster<'i>, status: &'i Status, actions: &'i Actions) -> Self {
+        Self {
+            cluster,
+            status,
+            actions,
+            notify_vars: BTreeMap::new(),
         }
-        if let Some((task, _)) = &a.cancel {
-            return Some(Instructions {
-                cancels: Some(Text::from(&**task)),
-                ..Instructions::default()
-            });
-        }
-        let spec = self.find_operation(rsc, &a.task, a.interval_ms);
-        let index = spec.as_ref().map(|s| s.index);
-        // Like Pacemaker's, a probe uses the timeout of the monitor with the shortest interval.
-        let index = index.or_else(|| {
-            let probe = a.is("monitor") && a.interval_ms == 0;
-            let monitors = self
-                .operations(rsc)
-                .filter(|o| probe && &*o.name == "monitor");
-            monitors.min_by_key(|o| o.interval_ms).map(|o| o.index)
-        });
-        let mut meta = self.operation_meta(rsc, index, &a.task, a.interval_ms);
-        let timeout = meta.remove("timeout").as_deref().and_then(parse_ms);
-        let delay = meta.remove("start-delay").as_deref().and_then(parse_ms);
-        let origin = meta
-            .remove("interval-origin")
-            .as_deref()
-            .and_then(date::parse);
-        for name in ["name", "interval", "enabled"] {
-            meta.remove(name);
-        }
-        // A probe uses only the monitor's timeout, not its start delay.
-        if spec.is_some() || index.is_none() {
-            let delay = delay
-                .filter(|ms| *ms > 0)
-                .map(|ms| ("start-delay", ms.to_string()));
-            let origin = origin
-                .filter(|_| a.interval_ms > 0)
-                .map(|at| ("interval-origin", at.to_string()));
-            meta.extend(
-                delay
-                    .or(origin)
-                    .map(|(name, value)| (name.into(), value.into())),
-            );
-        }
-        for name in SEEN {
-            if let Some(value) = r.meta(name) {
-                meta.insert(Text::from(name), Text::from(value));
-            }
-        }
-        if let Some(number) = r.id.rsplit_once(':').map(|(_, number)| number) {
-            meta.insert(Text::from("clone"), Text::from(number));
-        }
-        self.add_clone_meta(rsc, &mut meta);
-        let n = &self.nodes[node];
-        meta.insert(Text::from("on_node"), n.uname.clone());
-        meta.insert(Text::from("on_node_uuid"), n.id.clone());
-        self.add_notify_vars(id, notify_vars, &mut meta);
-        let (mut parameters, _) = self.operation_params(rsc, node, &a.task, a.interval_ms);
-        let digest = Text::from(digest(&parameters));
-        parameters.remove("CRM_meta_timeout");
-        let timeout = timeout.and_then(|ms| u32::try_from(ms).ok());
-        let is_unit = matches!(&*r.class, "systemd" | "service");
-        Some(Instructions {
-            parameters,
-            meta,
-            timeout_ms: timeout.unwrap_or(if is_unit { 100_000 } else { 20_000 }),
-            digest,
-            cancels: None,
-        })
     }
 
-    fn add_clone_meta(&self, rsc: RscId, meta: &mut BTreeMap<Text, Text>) {
-        let mut at = self.rscs[rsc].parent;
-        while let Some(parent) = at {
-            if let Some(data) = &self.rscs[parent].clone {
-                let mut put = |name: &str, value: i32| {
-                    meta.insert(Text::from(name), Text::from(value.to_string()));
-                };
-                put("clone-max", data.max);
-                put("clone-node-max", data.node_max);
-                if self.rscs[parent].promotable {
-                    // Agents written for older versions know the role as master.
-                    for role in ["promoted", "master"] {
-                        put(&format!("{role}-max"), data.promoted_max);
-                        put(&format!("{role}-node-max"), data.promoted_node_max);
-                    }
-                }
-            }
-            at = self.rscs[parent].parent;
+    pub(super) fn instructions(
+        &mut self,
+        action: &Action,
+        invocation: Invocation<'_>,
+    ) -> Instructions {
+        if let Some(task) = &action.cancels {
+            return Instructions {
+                cancels: Some(task.name().into()),
+                ..Instructions::default()
+            };
+        }
+        let (config, node) = (
+            &self.cluster[invocation.resource],
+            &self.cluster[invocation.node],
+        );
+        let mut meta = operation_meta(action, invocation);
+        let timeout = meta.remove("timeout").as_deref().and_then(parse_ms);
+        let is_unit = matches!(config.agent_names(), ("systemd" | "service", ..));
+        let default_timeout = if is_unit {
+            UNIT_TIMEOUT_MS
+        } else {
+            DEFAULT_TIMEOUT_MS
+        };
+        for name in PASSED_TO_AGENT {
+            meta.extend(config.meta(name).map(|value| (name.into(), value.into())));
+        }
+        if let Some((_, number)) = config.id.rsplit_once(':') {
+            meta.insert("clone".into(), number.into());
+        }
+        if let Some(clone) = self.cluster.clone_of(invocation.resource) {
+            self.add_clone_meta(clone, action, &mut meta);
+        }
+        meta.insert("on_node".into(), node.name.clone());
+        meta.insert("on_node_uuid".into(), node.id.clone());
+        let mut parameters = invocation.params();
+        let digest = digest(&parameters).into();
+        // The timeout only counts as a parameter in the digest.
+        parameters.remove("CRM_meta_timeout");
+        Instructions {
+            parameters,
+            meta,
+            timeout_ms: timeout
+                .and_then(|ms| u32::try_from(ms).ok())
+                .unwrap_or(default_timeout),
+            digest,
+            cancels: None,
         }
     }
+
+    fn add_clone_meta(&mut self, clone: ResourceId, action: &Action, meta: &mut Values) {
+        let cluster = self.cluster;
+        let options = cluster[clone].clone_options().expect("a clone");
+        let mut put = |name: &str, value: i32| meta.insert(name.into(), value.to_string().into());
+        put("clone-max", options.max);
+        put("clone-node-max", options.node_max);
+        if options.promotable {
+            // Agents written for older versions know the role as master.
+            for role in ["promoted", "master"] {
+                put(&format!("{role}-max"), options.promoted_max);
+                put(&format!("{role}-node-max"), options.promoted_node_max);
+            }
+        }
+        // The agent also gets the lists for the changes themselves, not only for notifications.
+        if cluster[clone].notify
+            && (action.notify.is_some() || notify_vars::CHANGES.contains(&action.task))
+        {
+            let compute = || notify_vars::of_clone(cluster, self.status, self.actions, clone);
+            meta.extend(
+                self.notify_vars
+                    .entry(clone)
+                    .or_insert_with(compute)
+                    .clone(),
+            );
+        }
+        meta.extend(action.notify.iter().flat_map(notify_vars::of_notification));
+    }
+}
+
+/// Returns the meta attributes of the operation, with `start-delay` and `interval-origin` as
+/// numbers.
+fn operation_meta(action: &Action, invocation: Invocation<'_>) -> Values {
+    let Invocation {
+        cluster,
+        resource,
+        task,
+        interval_ms,
+        ..
+    } = invocation;
+    let own = cluster.find_operation(resource, task, interval_ms);
+    // Like Pacemaker's, a probe that isn't configured uses the monitor with the shortest interval.
+    let monitors = cluster
+        .operations(resource)
+        .filter(|spec| spec.task == Task::Monitor);
+    let borrowed = (own.is_none() && action.is_probe())
+        .then(|| monitors.min_by_key(|spec| spec.interval_ms))
+        .flatten();
+    let mut meta = cluster.operation_meta(
+        resource,
+        own.as_ref().or(borrowed.as_ref()),
+        task,
+        interval_ms,
+    );
+    for name in ["name", "interval", "enabled"] {
+        meta.remove(name);
+    }
+    let delay = meta
+        .remove("start-delay")
+        .as_deref()
+        .and_then(parse_ms)
+        .filter(|ms| *ms > 0);
+    let origin = meta
+        .remove("interval-origin")
+        .as_deref()
+        .and_then(date::parse);
+    let timing = match (delay, origin) {
+        // A probe holds up every start, so it doesn't take over the monitor's delay.
+        _ if borrowed.is_some() => None,
+        (Some(delay), _) => Some(("start-delay", delay)),
+        (None, Some(origin)) if interval_ms > 0 => Some(("interval-origin", origin)),
+        (None, _) => None,
+    };
+    meta.extend(timing.map(|(name, value)| (name.into(), value.to_string().into())));
+    meta
 }

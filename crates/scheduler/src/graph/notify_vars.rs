@@ -3,149 +3,123 @@
 
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::arena::{ActionId, NodeId, RscId};
+use crate::arena::{NodeId, ResourceId};
 use crate::cib::Text;
-use crate::state::{Role, WorkingSet, natural_order};
-
-/// The `notify_…` attributes of a clone, the same for all of its instances.
-pub(super) type NotifyVars = BTreeMap<Text, Text>;
-
-/// Instances with their nodes.
-type Entries = Vec<(Text, Option<NodeId>)>;
+use crate::rule::Values;
+use crate::state::{Actions, Cluster, NotifyKey, NotifyPhase, Role, Status, Task};
 
 /// The tasks that trigger notifications.
-const CHANGES: [&str; 4] = ["start", "stop", "promote", "demote"];
+pub(super) const CHANGES: [Task; 4] = [Task::Start, Task::Stop, Task::Promote, Task::Demote];
 
-impl WorkingSet<'_> {
-    /// Returns the clone that contains a resource, if it has `notify`.
-    fn notifying_clone(&self, rsc: RscId) -> Option<RscId> {
-        let mut at = Some(rsc);
-        while let Some(id) = at {
-            let r = &self.rscs[id];
-            if r.clone.is_some() {
-                return r.notify.then_some(id);
-            }
-            at = r.parent;
-        }
-        None
-    }
+/// The ids of instances, each with its node.
+type Instances<'c> = Vec<(&'c str, Option<NodeId>)>;
 
-    /// Adds the notification variables of an action. `notify_vars` caches those of each clone.
-    pub(super) fn add_notify_vars(
-        &self,
-        id: ActionId,
-        notify_vars: &mut BTreeMap<RscId, NotifyVars>,
-        meta: &mut BTreeMap<Text, Text>,
-    ) {
-        let a = &self.actions[id];
-        let gets_notify_vars = CHANGES.contains(&&*a.task) || a.notify.is_some();
-        let clone = a.rsc.and_then(|rsc| self.notifying_clone(rsc));
-        if let Some(clone) = clone.filter(|_| gets_notify_vars) {
-            let told = notify_vars
-                .entry(clone)
-                .or_insert_with(|| self.notify_vars(clone));
-            meta.extend(
-                told.iter()
-                    .map(|(name, value)| (name.clone(), value.clone())),
-            );
-        }
-        let Some(notify) = &a.notify else { return };
-        let of = &*notify.of;
-        let done = match of {
-            "start" => "running",
-            "stop" => "stopped",
-            "promote" => "promoted",
-            "demote" => "demoted",
-            same => same,
-        };
-        let key = if notify.kind == "post" { done } else { of };
-        for (name, value) in [
-            ("notify_type", notify.kind),
-            ("notify_operation", of),
-            ("notify_key_type", notify.kind),
-            ("notify_key_operation", key),
-        ] {
-            meta.insert(Text::from(name), Text::from(value));
-        }
-    }
-
-    fn notify_vars(&self, clone: RscId) -> NotifyVars {
-        let mut notify_vars = NotifyVars::new();
-        for (name, mut entries) in self.entries(clone) {
-            entries.sort();
-            entries.dedup_by(|one, other| one.0 == other.0);
-            let resources = entries.iter().map(|(id, _)| &**id);
-            let nodes = entries.iter().filter_map(|(_, node)| *node);
-            let nodes = nodes.map(|node| &*self.nodes[node].uname);
-            let (resources, nodes) = (joined(resources), joined(nodes));
-            // Agents written for older versions know the roles by these names.
-            let older = match name {
-                "promoted" => Some("master"),
-                "unpromoted" => Some("slave"),
-                _ => None,
-            };
-            for name in older.into_iter().chain([name]) {
-                notify_vars.insert(
-                    Text::from(format!("notify_{name}_resource")),
-                    resources.clone(),
-                );
-                if name != "inactive" {
-                    notify_vars.insert(Text::from(format!("notify_{name}_uname")), nodes.clone());
-                }
-            }
-        }
-        let nodes = self.nodes.ids().map(|id| &*self.nodes[id].uname);
-        let mut all: Vec<&str> = nodes.collect();
-        all.sort_by(|one, other| natural_order(one, other));
-        let all = joined(all.into_iter());
-        notify_vars.insert(Text::from("notify_all_uname"), all.clone());
-        notify_vars.insert(Text::from("notify_available_uname"), all);
-        notify_vars
-    }
-
-    /// Returns the instances by state and by pending action.
-    fn entries(&self, clone: RscId) -> BTreeMap<&'static str, Entries> {
-        let states = ["active", "inactive", "promoted", "unpromoted"];
-        let names = states.into_iter().chain(CHANGES);
-        let mut lists: BTreeMap<_, Entries> = names.map(|name| (name, Vec::new())).collect();
-        let mut add = |name: &str, entry| {
-            if let Some(list) = lists.get_mut(name) {
-                list.push(entry);
-            }
-        };
-        let mut members = Vec::new();
-        self.primitives_of(clone, &mut members);
-        for r in members.into_iter().map(|id| &self.rscs[id]) {
-            let entry = (r.id.clone(), r.running_on.first().copied());
-            match r.role {
-                Role::Stopped | Role::Unknown => add("inactive", (r.id.clone(), None)),
-                Role::Started => {}
-                Role::Unpromoted => add("unpromoted", entry.clone()),
-                Role::Promoted => add("promoted", entry.clone()),
-            }
-            if r.role >= Role::Started {
-                add("active", entry);
-            }
-            for action in r.actions.iter().map(|id| &self.actions[*id]) {
-                if !action.optional && action.node.is_some() {
-                    add(&action.task, (r.id.clone(), action.node));
-                }
-            }
-        }
-        lists
-    }
+/// Returns the variables that say which notification this is.
+pub(super) fn of_notification(key: &NotifyKey) -> impl Iterator<Item = (Text, Text)> {
+    // After the change, the key has its completion, such as `running`.
+    let completion = key
+        .of
+        .completion()
+        .filter(|_| key.phase == NotifyPhase::Post);
+    [
+        ("notify_type", key.phase.name()),
+        ("notify_operation", key.of.name()),
+        ("notify_key_type", key.phase.name()),
+        (
+            "notify_key_operation",
+            completion.as_ref().unwrap_or(&key.of).name(),
+        ),
+    ]
+    .map(|(name, value)| (name.into(), value.into()))
+    .into_iter()
 }
 
-/// Joins words with spaces. An empty list becomes a single space.
-fn joined<'a>(words: impl Iterator<Item = &'a str>) -> Text {
+/// Returns the variables that are the same for all instances of a clone.
+pub(super) fn of_clone(
+    cluster: &Cluster<'_>,
+    status: &Status,
+    actions: &Actions,
+    clone: ResourceId,
+) -> Values {
+    let mut variables = Values::new();
+    let names_of =
+        |nodes: &mut dyn Iterator<Item = NodeId>| joined(nodes.map(|node| &*cluster[node].name));
+    for (list, mut instances) in lists(cluster, status, actions, clone) {
+        instances.sort();
+        instances.dedup_by_key(|(id, _)| *id);
+        let ids = joined(instances.iter().map(|(id, _)| *id));
+        let nodes = names_of(&mut instances.iter().filter_map(|(_, node)| *node));
+        // Agents written for older versions know the roles by these names.
+        let older = match list {
+            "promoted" => Some("master"),
+            "unpromoted" => Some("slave"),
+            _ => None,
+        };
+        for list in older.into_iter().chain([list]) {
+            variables.insert(format!("notify_{list}_resource").into(), ids.clone());
+            if list != "inactive" {
+                variables.insert(format!("notify_{list}_uname").into(), nodes.clone());
+            }
+        }
+    }
+    let all = names_of(&mut cluster.sorted_nodes.iter().copied());
+    variables.insert("notify_all_uname".into(), all.clone());
+    variables.insert("notify_available_uname".into(), all);
+    variables
+}
+
+/// Returns the instances by their state and by what is about to happen to them.
+fn lists<'c>(
+    cluster: &'c Cluster<'_>,
+    status: &Status,
+    actions: &Actions,
+    clone: ResourceId,
+) -> BTreeMap<&'static str, Instances<'c>> {
+    // An agent gets every list, even if it is empty.
+    let names = [
+        "active",
+        "inactive",
+        "promoted",
+        "unpromoted",
+        "start",
+        "stop",
+        "promote",
+        "demote",
+    ];
+    let mut lists = BTreeMap::from(names.map(|name| (name, Instances::new())));
+    for primitive in cluster.primitives(clone) {
+        let mut add = |list: &str, node| {
+            lists
+                .get_mut(list)
+                .expect("one of the lists")
+                .push((&cluster[primitive].id, node));
+        };
+        let by_role: &[&str] = match status[primitive].role {
+            Role::Stopped | Role::Unknown => &["inactive"],
+            Role::Started => &["active"],
+            Role::Unpromoted => &["active", "unpromoted"],
+            Role::Promoted => &["active", "promoted"],
+        };
+        for list in by_role {
+            add(list, status[primitive].running_on.first().copied());
+        }
+        for action in actions.of(primitive).iter().map(|id| &actions[*id]) {
+            if CHANGES.contains(&action.task) && !action.optional && action.node.is_some() {
+                add(action.task.name(), action.node);
+            }
+        }
+    }
+    lists
+}
+
+/// Joins words with spaces. As in Pacemaker, an empty list becomes a single space.
+fn joined<'w>(words: impl Iterator<Item = &'w str>) -> Text {
     let words: Vec<&str> = words.collect();
-    let text = if words.is_empty() {
-        String::from(" ")
+    if words.is_empty() {
+        " ".into()
     } else {
-        words.join(" ")
-    };
-    Text::from(text)
+        words.join(" ").into()
+    }
 }

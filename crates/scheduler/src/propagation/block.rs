@@ -2,93 +2,70 @@
 //! promoted, neither can the resources that must run with it.
 
 use alloc::format;
-use alloc::vec::Vec;
 
-use super::Step;
-use crate::arena::{ActionId, RscId};
-use crate::assign::Side;
-use crate::cib::INFINITY;
-use crate::state::{Kind, Role, WorkingSet};
+use super::{Propagator, Work};
+use crate::arena::{ActionId, ResourceId};
+use crate::state::{Role, Task};
 
-/// A dependent that must not be started or promoted, because its primary can't be.
-#[derive(Clone, Copy)]
-pub(super) struct Block {
-    /// The primary, which is named in the reason.
-    primary: RscId,
-    /// The dependent.
-    rsc: RscId,
-    /// The dependent's task that is blocked: `start` or `promote`.
-    task: &'static str,
-}
-
-impl WorkingSet<'_> {
-    /// If the action is a start or promotion that can't run, returns the mandatory dependents of
-    /// its resource.
-    pub(super) fn dependents_to_block(&self, id: ActionId) -> Vec<Block> {
-        let mut blocks = Vec::new();
-        let action = &self.actions[id];
-        let (starts, promotes) = (action.is("start"), action.is("promote"));
-        let Some(rsc) = action
-            .rsc
-            .filter(|_| !action.runnable && (starts || promotes))
-        else {
-            return blocks;
+impl Propagator<'_, '_> {
+    /// If the action is a start or promotion that can't run, schedules blocking the mandatory
+    /// dependents of its resource.
+    pub(super) fn block_dependents_of(&mut self, id: ActionId) {
+        let (cluster, action) = (self.cluster, &self.actions[id]);
+        let is_blocked = !action.runnable && matches!(action.task, Task::Start | Task::Promote);
+        let Some(primary) = action.resource.filter(|_| is_blocked) else {
+            return;
         };
-        let task = if starts { "start" } else { "promote" };
-        let whole = self.top_parent(rsc);
+        let whole = cluster.top_parent(primary);
+        let colocations = &self.assignment.mandatory_dependents[whole];
+        let is_exempt =
+            cluster[whole].is_group() && !cluster.release.blocked_groups_block_dependents();
         // Dependents are fine as long as one child can run.
-        let unable = |part: &RscId| {
-            self.first_action(*part, task, None)
-                .is_some_and(|found| !self.actions[found].runnable)
+        let cannot_run = |child: &ResourceId| {
+            let found = self.actions.newest(*child, &action.task, None);
+            found.is_some_and(|found| !self.actions[found].runnable)
         };
-        let primary = &self.rscs[whole];
-        let spared = primary.kind == Kind::Group && !self.rules.blocked_groups_block_dependents();
-        let dependents = self.colocations_of(whole, Side::Primary);
-        if spared || dependents.is_empty() || !primary.children.iter().all(unable) {
-            return blocks;
-        }
-        for colocation in dependents {
-            let colocation = &self.colocations[colocation];
-            if colocation.score < INFINITY || promotes && colocation.primary_role != Role::Promoted
-            {
-                continue;
-            }
-            let wanted = colocation.dependent_role;
-            blocks.push(Block {
-                primary: rsc,
-                rsc: colocation.dependent,
-                task: if wanted == Role::Promoted {
-                    "promote"
-                } else {
-                    "start"
-                },
-            });
-        }
-        blocks
-    }
-
-    /// Blocks the resource itself first, then its children.
-    pub(super) fn block(&self, block: &Block, steps: &mut Vec<Step>) {
-        for &rsc in self.rscs[block.rsc].children.iter().rev() {
-            steps.push(Step::Block(Block { rsc, ..*block }));
-        }
-        for &action in &self.rscs[block.rsc].actions {
-            let candidate = &self.actions[action];
-            if candidate.is(block.task) && candidate.notify.is_none() {
-                steps.push(Step::BlockAction(*block, action));
-            }
-        }
-    }
-
-    pub(super) fn block_action(&mut self, block: &Block, action: ActionId, steps: &mut Vec<Step>) {
-        if !self.actions[action].runnable {
+        if colocations.is_empty() || is_exempt || !cluster[whole].children.iter().all(cannot_run) {
             return;
         }
-        self.actions[action].runnable = false;
-        let why = format!("colocation with {}", self.rscs[block.primary].id);
-        self.set_reason(action, &why);
-        steps.push(Step::Begin(action));
-        let blocks = self.dependents_to_block(action);
-        steps.extend(blocks.into_iter().rev().map(Step::Block));
+        let is_promotion = action.task == Task::Promote;
+        // The stack reverses the order, so the first dependent is pushed last.
+        for colocation in colocations.clone().into_iter().rev() {
+            if is_promotion && colocation.primary_role != Role::Promoted {
+                continue;
+            }
+            let task = match colocation.dependent_role {
+                Role::Promoted => Task::Promote,
+                _ => Task::Start,
+            };
+            self.schedule_block(colocation.dependent, &task, primary);
+        }
+    }
+
+    /// Schedules blocking a task of the resource itself first, and then of its children.
+    fn schedule_block(&mut self, resource: ResourceId, task: &Task, primary: ResourceId) {
+        for child in self
+            .assignment
+            .children(resource)
+            .to_vec()
+            .into_iter()
+            .rev()
+        {
+            self.schedule_block(child, task, primary);
+        }
+        let actions = self.actions.one_time(resource, task).into_iter().rev();
+        self.stack
+            .extend(actions.map(|action| Work::Block { action, primary }));
+    }
+
+    pub(super) fn block(&mut self, id: ActionId, primary: ResourceId) {
+        let action = &mut self.actions[id];
+        if !action.runnable {
+            return;
+        }
+        action.runnable = false;
+        action.suggest_reason(&format!("colocation with {}", self.cluster[primary].id));
+        self.stack.push(Work::Begin(id));
+        self.block_dependents_of(id);
     }
 }

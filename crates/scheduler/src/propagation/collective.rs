@@ -1,308 +1,269 @@
 //! Propagation for the pseudo actions of groups, clones and bundles.
 //!
-//! The flags of such an action are derived from those of the members or instances, and an
-//! ordering's effect on it is passed down to them. Interleaved clones are ordered instance by
+//! The flags of such an action are derived from those of the members or instances, and a
+//! dependency's effect on it is passed down to them. Interleaved clones are ordered instance by
 //! instance instead.
 
-use alloc::vec::Vec;
-
 use super::effect::Effect;
-use super::{Changed, Flags};
-use crate::arena::{ActionId, NodeId, RscId};
-use crate::state::{Kind, OrderFlags, Role, WorkingSet, task};
+use super::{Changed, Flags, Propagator};
+use crate::arena::{ActionId, NodeId, ResourceId};
+use crate::assign::When;
+use crate::cib::value::is_true;
+use crate::state::{OrderFlags, ResourceKind, Role, Task};
 
-impl WorkingSet<'_> {
-    /// Returns an action's flags for an ordering; for a clone, those on the node of the other
-    /// action.
-    pub(super) fn flags_for_order(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
-        let Some(rsc) = self.actions[id].rsc else {
-            return self.own_flags(id);
-        };
-        let flags = self.flags(id, None);
-        if node.is_none() || self.clone_of(rsc).is_none() {
-            return flags;
-        }
-        let on_node = self.flags(id, node);
+impl Propagator<'_, '_> {
+    pub(super) fn own_flags(&self, id: ActionId) -> Flags {
         Flags {
-            optional: on_node.optional,
-            runnable: on_node.runnable || flags.runnable,
+            optional: self.actions[id].optional,
+            runnable: self.actions[id].runnable,
         }
     }
 
-    pub(super) fn own_flags(&self, id: ActionId) -> Flags {
-        let action = &self.actions[id];
+    /// Returns an action's flags as they concern an action on `node`.
+    pub(super) fn flags_towards(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
+        let anywhere = self.derive_flags(id, None);
+        let is_cloned = |id| self.cluster.clone_of(id).is_some();
+        if node.is_none() || !self.actions[id].resource.is_some_and(is_cloned) {
+            return anywhere;
+        }
+        // Only the instance on the same node makes the other action restart, but any instance is
+        // enough for it to run.
+        let on_node = self.derive_flags(id, node);
         Flags {
-            optional: action.optional,
-            runnable: action.runnable,
+            optional: on_node.optional,
+            runnable: on_node.runnable || anywhere.runnable,
         }
     }
 
     /// Returns an action's flags, considering only `node` if one is given. For a group, clone or
     /// bundle, the flags are derived from the actions of its parts, and the action itself is
     /// updated to match.
-    pub(crate) fn flags(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
-        let Some(rsc) = self.actions[id].rsc else {
+    pub(super) fn derive_flags(&mut self, id: ActionId, node: Option<NodeId>) -> Flags {
+        let cluster = self.cluster;
+        let Some(resource) = self.actions[id].resource else {
             return self.own_flags(id);
         };
-        match self.rscs[rsc].kind {
-            Kind::Primitive => self.own_flags(id),
-            Kind::Group => self.group_flags(rsc, id, node),
-            Kind::Clone => {
-                let children = self.children(rsc);
-                self.collective_flags(&children, id, node)
+        match cluster[resource].kind() {
+            ResourceKind::Primitive => self.own_flags(id),
+            ResourceKind::Group => self.derive_from_members(id, &cluster[resource].children, node),
+            ResourceKind::Clone => {
+                self.derive_from_instances(id, &cluster[resource].children, node)
             }
-            Kind::Bundle => self.bundle_flags(rsc, id, node),
+            ResourceKind::Bundle => {
+                // Containers only start and stop. All else is done by the resource inside.
+                let task = self.actions[id].task.of_part();
+                let is_inner = matches!(task, Task::Promote | Task::Demote | Task::Notify);
+                match cluster.inner_clone(resource).filter(|_| is_inner) {
+                    Some(clone) => self.derive_from_instances(id, &cluster[clone].children, node),
+                    None => self.derive_from_instances(id, &cluster.containers(resource), node),
+                }
+            }
         }
-    }
-
-    fn bundle_flags(&mut self, rsc: RscId, id: ActionId, node: Option<NodeId>) -> Flags {
-        if matches!(
-            task::of_instance(&self.actions[id].task),
-            "promote" | "demote" | "notify"
-        ) && let Some(child) = self.contained(rsc)
-        {
-            let children = self.children(child);
-            return self.collective_flags(&children, id, node);
-        }
-        let containers = self.instances(rsc);
-        self.collective_flags(&containers, id, node)
     }
 
     /// A group's action is required if any member's is. Its completion can't run if any member's
     /// action can't.
-    fn group_flags(&mut self, group: RscId, id: ActionId, node: Option<NodeId>) -> Flags {
-        let mut flags = Flags {
-            optional: true,
-            runnable: true,
-        };
-        if self.actions[id].notify.is_some() {
-            return self.own_flags(id);
-        }
-        let whole = self.actions[id].task.clone();
-        let part = task::from_name(task::of_instance(&whole));
-        for member in self.children(group) {
-            match self.first_action(member, &part, node) {
+    fn derive_from_members(
+        &mut self,
+        id: ActionId,
+        members: &[ResourceId],
+        node: Option<NodeId>,
+    ) -> Flags {
+        let task = self.actions[id].task.of_part();
+        let is_completion = task != self.actions[id].task;
+        let (mut optional, mut all_runnable, mut all_present) = (true, true, true);
+        for &member in members {
+            match self.actions.newest(member, &task, node) {
                 Some(action) => {
-                    let member_flags = self.flags(action, node);
-                    if flags.optional && !member_flags.optional {
-                        flags.optional = false;
-                        self.actions[id].optional = false;
-                    }
-                    if part != whole && flags.runnable && !member_flags.runnable {
-                        flags.runnable = false;
-                        self.actions[id].runnable = false;
-                    }
+                    optional &= self.actions[action].optional;
+                    all_runnable &= self.actions[action].runnable || !is_completion;
                 }
-                None if part != "stop" && part != "demote" => flags.runnable = false,
-                None => {}
+                // A member that isn't running has nothing to stop or demote.
+                None => all_present &= matches!(task, Task::Stop | Task::Demote),
             }
+            // As in Pacemaker, a missing action only counts for this answer, and hides any later
+            // member's from the group's own flags.
+            self.actions[id].runnable &= all_runnable || !all_present;
         }
-        flags
+        self.actions[id].optional &= optional;
+        Flags {
+            optional,
+            runnable: all_runnable && all_present,
+        }
     }
 
     /// A clone's action is required if any instance's is, and can run if any instance's can.
-    fn collective_flags(
+    fn derive_from_instances(
         &mut self,
-        instances: &[RscId],
         id: ActionId,
+        instances: &[ResourceId],
         node: Option<NodeId>,
     ) -> Flags {
-        let mut flags = Flags {
-            optional: true,
-            runnable: true,
-        };
-        let mut any_runnable = false;
+        let task = self.subject_of(id);
+        let (mut optional, mut runnable) = (true, false);
+        for &instance in instances {
+            // A group instance has its own pseudo actions, which have no node.
+            let action = if self.cluster[instance].is_primitive() {
+                self.actions.newest(instance, &task.of_part(), node)
+            } else {
+                self.actions.newest(instance, &task, None)
+            };
+            if let Some(action) = action {
+                let flags = self.derive_flags(action, node);
+                optional &= flags.optional;
+                runnable |= flags.runnable;
+            }
+        }
+        self.actions[id].optional &= optional;
+        // That no instance can run on one node says nothing about the clone as a whole.
+        self.actions[id].runnable &= runnable || node.is_some();
+        Flags { optional, runnable }
+    }
+
+    /// Returns an action's task. For a phase of notifications, it is the task that they are about.
+    fn subject_of(&self, id: ActionId) -> Task {
         let action = &self.actions[id];
-        // A notification is about the task in its key.
-        let whole = action
+        action
             .notify
             .as_ref()
             .map_or(&action.task, |key| &key.of)
-            .clone();
-        let primitives = instances
-            .first()
-            .is_none_or(|first| self.rscs[*first].is_primitive());
-        let part = if primitives {
-            task::from_name(task::of_instance(&whole))
-        } else {
-            whole
-        };
-        for &instance in instances {
-            let at = if self.rscs[instance].is_primitive() {
-                node
-            } else {
-                None
-            };
-            let Some(action) = self.first_action(instance, &part, at) else {
-                continue;
-            };
-            let instance_flags = self.flags(action, node);
-            if flags.optional && !instance_flags.optional {
-                flags.optional = false;
-                self.actions[id].optional = false;
-            }
-            any_runnable |= instance_flags.runnable;
-        }
-        if !any_runnable {
-            flags.runnable = false;
-            if node.is_none() {
-                self.actions[id].runnable = false;
-            }
-        }
-        flags
+            .clone()
     }
 
-    pub(super) fn update_group(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
-        let mut changed = self.update_pair(effect, next);
-        let Some(group) = self.actions[effect.then]
-            .rsc
-            .filter(|rsc| self.rscs[*rsc].kind == Kind::Group)
-        else {
+    pub(super) fn apply_to_group(&mut self, effect: Effect) -> Changed {
+        let cluster = self.cluster;
+        let mut changed = self.apply_to_pair(effect);
+        let action = &self.actions[effect.then];
+        // With `REQUIRES_FIRST`, the group may be the first action's resource instead.
+        let Some(group) = action.resource.filter(|id| cluster[*id].is_group()) else {
             return changed;
         };
-        let whole = self.actions[effect.then].task.clone();
-        for member in self.children(group) {
-            if let Some(then) = self.first_action(member, &whole, effect.node) {
-                changed.merge(self.update_part(Effect { then, ..effect }, next));
+        let task = action.task.clone();
+        for &member in &cluster[group].children {
+            if let Some(then) = self.actions.newest(member, &task, effect.node) {
+                changed |= self.apply_to_part(Effect { then, ..effect });
             }
         }
         changed
     }
 
-    /// Applies an effect to one of the children, and schedules the resulting updates.
-    fn update_part(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
-        let changed = self.update_then(effect, next);
-        if changed.then {
-            self.revisit(effect.then, next);
+    pub(super) fn apply_to_collective(&mut self, effect: Effect) -> Changed {
+        let cluster = self.cluster;
+        let collective = |id: ActionId| {
+            self.actions[id]
+                .resource
+                .filter(|id| cluster[*id].is_collective())
+        };
+        let (first_whole, then_whole) = (collective(effect.first), collective(effect.then));
+        let task = self.actions[effect.then].task.clone();
+        if let Some((first, then)) = first_whole
+            .zip(then_whole)
+            .filter(|(first, then)| first != then)
+        {
+            // The dependent clone decides. On the way down, its action is the first.
+            let dependent = if matches!(task, Task::Stop | Task::Demote) {
+                first
+            } else {
+                then
+            };
+            if is_true(cluster[dependent].meta("interleave")) {
+                return self.apply_interleaved(effect, first, then);
+            }
+        }
+        let mut changed = self.apply_to_pair(effect);
+        for instance in then_whole
+            .map(|id| self.assignment.instances(id))
+            .unwrap_or_default()
+        {
+            if let Some(then) = self.actions.newest(instance, &task, effect.node)
+                && self.derive_flags(then, effect.node).runnable
+            {
+                changed |= self.apply_to_part(Effect { then, ..effect });
+            }
         }
         changed
     }
 
-    pub(super) fn update_collective(
+    /// Applies an effect to the action of a member or instance, which isn't being visited itself.
+    fn apply_to_part(&mut self, effect: Effect) -> Changed {
+        let changed = self.apply_effect(effect);
+        if changed.then {
+            self.mark_affected(effect.then);
+        }
+        changed
+    }
+
+    /// Orders each instance of `then_whole` after the instance of `first_whole` on the same node.
+    fn apply_interleaved(
         &mut self,
         effect: Effect,
-        next: &mut Vec<ActionId>,
+        first_whole: ResourceId,
+        then_whole: ResourceId,
     ) -> Changed {
-        if self.interleaves(effect.first, effect.then) {
-            return self.update_interleaved(effect, next);
-        }
-        let mut changed = self.update_pair(effect, next);
-        let Some(whole) = self.actions[effect.then]
-            .rsc
-            .filter(|rsc| self.rscs[*rsc].is_collective())
-        else {
-            return changed;
-        };
-        let wanted = self.actions[effect.then].task.clone();
-        for instance in self.instances(whole) {
-            let Some(then) = self.first_action(instance, &wanted, effect.node) else {
-                continue;
-            };
-            if self.flags(then, effect.node).runnable {
-                changed.merge(self.update_part(Effect { then, ..effect }, next));
-            }
-        }
-        changed
-    }
-
-    /// Returns true if both are clones and the dependent one has `interleave` set: they are then
-    /// ordered instance by instance.
-    fn interleaves(&self, first: ActionId, then: ActionId) -> bool {
-        let (Some(first_rsc), Some(then_rsc)) = (self.actions[first].rsc, self.actions[then].rsc)
-        else {
-            return false;
-        };
-        if first_rsc == then_rsc
-            || !self.rscs[first_rsc].is_collective()
-            || !self.rscs[then_rsc].is_collective()
-        {
-            return false;
-        }
-        let down = matches!(&*self.actions[then].task, "stop" | "demote");
-        let decides = if down { first_rsc } else { then_rsc };
-        crate::cib::value::is_true(self.rscs[decides].meta("interleave"))
-    }
-
-    /// Orders each instance of the second clone after the instance of the first clone on the same
-    /// node.
-    fn update_interleaved(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
-        let Effect {
-            first,
-            then,
-            node,
-            kind: order_flags,
-            ..
-        } = effect;
         let mut changed = Changed::default();
-        let (first_clone, then_clone) = (
-            self.actions[first].rsc.expect("of a clone"),
-            self.actions[then].rsc.expect("of a clone"),
-        );
-        let first_task = match &self.actions[first].notify {
-            Some(key) => key.of.clone(),
-            None => self.actions[first].task.clone(),
-        };
-        let current = matches!(&*first_task, "stopped" | "demoted");
-        let part = task::from_name(task::of_instance(&first_task));
-        let then_task = self.actions[then].task.clone();
-        for instance in self.instances(then_clone) {
-            let Some(partner) =
-                self.compatible_instance(instance, first_clone, Role::Unknown, current)
-            else {
-                if !current
-                    && order_flags.any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::REQUIRES_THEN)
-                    && self.unassign_instance(instance)
-                {
+        let first_task = self.subject_of(effect.first);
+        let then_task = self.actions[effect.then].task.clone();
+        // Instances go down where they are, and come up where they will be.
+        let goes_down = matches!(first_task, Task::Stopped | Task::Demoted);
+        let when = if goes_down { When::Now } else { When::Planned };
+        let is_mandatory = effect
+            .kind
+            .any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::REQUIRES_THEN);
+        for instance in self.assignment.instances(then_whole) {
+            let assignment = &self.assignment;
+            let partner =
+                assignment.instance_beside(self.status, instance, first_whole, Role::Unknown, when);
+            let Some(partner) = partner else {
+                if is_mandatory && !goes_down && assignment.single_node(instance).is_some() {
+                    self.leave_stopped(instance);
                     changed.then = true;
                 }
                 continue;
             };
-            let partner_action = self.interleaved_action(partner, first_clone, &part, node);
-            let own_action = self.interleaved_action(instance, then_clone, &then_task, node);
-            let (Some(partner_action), Some(own_action)) = (partner_action, own_action) else {
+            let first =
+                self.instance_action(partner, first_whole, &first_task.of_part(), effect.node);
+            let then = self.instance_action(instance, then_whole, &then_task, effect.node);
+            let Some((first, then)) = first.zip(then) else {
                 continue;
             };
-            if self.order_actions(partner_action, own_action, order_flags) {
-                changed.first = true;
-                changed.then = true;
+            if self.actions.link(first, then, effect.kind) {
+                (changed.first, changed.then) = (true, true);
             }
-            let step = Effect {
-                first: partner_action,
-                then: own_action,
-                flags: self.flags(partner_action, node),
-                ..effect
-            };
+            let first_flags = self.derive_flags(first, effect.node);
             // Like Pacemaker, don't revisit the partner's action if it changes here. A live
             // migration that is already planned thus stays one.
-            changed.merge(self.update_part(step, next));
+            changed |= self.apply_to_part(Effect {
+                first,
+                then,
+                first_flags,
+                ..effect
+            });
         }
         changed
     }
 
     /// Returns the action of an instance. Within a bundle, the resource inside handles promotion.
-    fn interleaved_action(
+    fn instance_action(
         &self,
-        instance: RscId,
-        whole: RscId,
-        wanted: &str,
+        instance: ResourceId,
+        whole: ResourceId,
+        task: &Task,
         node: Option<NodeId>,
     ) -> Option<ActionId> {
-        if self.rscs[whole].kind == Kind::Bundle && matches!(wanted, "promote" | "demote") {
-            let replica = self.rscs[whole]
-                .replicas
-                .iter()
-                .find(|replica| replica.container == instance)?;
-            return self.first_action(replica.child?, wanted, node);
+        if self.cluster[whole].is_bundle() && matches!(task, Task::Promote | Task::Demote) {
+            return self
+                .actions
+                .newest(self.cluster.inner_instance(instance)?, task, node);
         }
-        self.first_action(instance, wanted, node)
+        self.actions.newest(instance, task, node)
     }
 
-    /// Unassigns an instance that has no partner on its node. Returns true if that is a change.
-    fn unassign_instance(&mut self, instance: RscId) -> bool {
-        if self.location(instance, false).is_none() {
-            return false;
+    /// Takes back the node of an instance that has no partner there.
+    fn leave_stopped(&mut self, instance: ResourceId) {
+        for primitive in self.cluster.primitives(instance) {
+            self.assignment.set_node(primitive, None);
+            self.status.set_next_role(primitive, Role::Stopped);
+            self.actions.leave_stopped(primitive);
         }
-        self.assign_to(instance, None);
-        true
     }
 }

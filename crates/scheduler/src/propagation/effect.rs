@@ -1,264 +1,192 @@
-//! Applies one ordering to its two actions. Each of its [`OrderFlags`] has its own effect, such as
-//! making the second action required or unrunnable.
+//! Applies one dependency to its two actions. Each of its [`OrderFlags`] has its own effect, such
+//! as making the second action required or unrunnable.
 
-use alloc::vec::Vec;
-
-use super::{Changed, Flags};
+use super::{Changed, Flags, Propagator};
 use crate::arena::{ActionId, NodeId};
-use crate::state::{Kind, OrderFlags, Reason, Role, WorkingSet};
+use crate::state::{ActionReason, OrderFlags, ResourceKind, Role, Task, Wait};
 
-/// One effect of an ordering on its two actions.
+/// One effect of a dependency on its two actions.
 #[derive(Clone, Copy)]
 pub(super) struct Effect {
-    /// The action that comes first.
     pub(super) first: ActionId,
-    /// The action that waits.
     pub(super) then: ActionId,
     /// The node to consider, if the resource runs on several.
     pub(super) node: Option<NodeId>,
-    /// Flags of `first` for this ordering.
-    pub(super) flags: Flags,
-    /// The flag whose effect is applied.
+    /// The flags of `first`, as far as they concern `then`.
+    pub(super) first_flags: Flags,
+    /// The one flag whose effect is applied.
     pub(super) kind: OrderFlags,
 }
 
-impl WorkingSet<'_> {
-    /// Applies all effects of the ordering at `index` among those that end in `then`.
-    pub(super) fn take_effect(
+impl Propagator<'_, '_> {
+    /// Applies all effects of the dependency at `index` among those of `then`.
+    pub(super) fn apply_effects(
         &mut self,
-        (first, first_flags): (ActionId, Flags),
-        (then, then_flags): (ActionId, Flags),
+        then: ActionId,
         index: usize,
-        next: &mut Vec<ActionId>,
+        first_flags: Flags,
+        then_flags: Flags,
     ) -> Changed {
-        let mut changed = Changed::default();
-        let mut order_flags = self.actions[then].before[index].flags;
+        let Wait {
+            action: first,
+            mut flags,
+        } = self.actions[then].before[index];
         let mut node = self.actions[then].node;
-        if order_flags.has(OrderFlags::REQUIRES_THEN_ON_NODE) {
-            order_flags =
-                (order_flags & !OrderFlags::REQUIRES_THEN_ON_NODE) | OrderFlags::REQUIRES_THEN;
+        if flags.has(OrderFlags::REQUIRES_THEN_ON_NODE) {
+            flags |= OrderFlags::REQUIRES_THEN;
             node = self.actions[first].node;
         }
-        let effect = |kind| Effect {
-            first,
-            then,
-            node,
-            flags: first_flags,
-            kind,
-        };
-        let of_rsc = self.actions[then].rsc.is_some();
-        let first_of_rsc = self.actions[first].rsc.is_some();
-        if order_flags.has(OrderFlags::REQUIRES_THEN) {
-            if of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::REQUIRES_THEN), next));
-            } else if !first_flags.optional && self.actions[then].optional {
-                self.actions[then].optional = false;
-                changed.then = true;
-            }
-        }
-        if order_flags.has(OrderFlags::RESTART) && of_rsc {
-            changed.merge(self.update_then(effect(OrderFlags::RESTART), next));
-        }
-        if order_flags.has(OrderFlags::REQUIRES_FIRST) {
-            if first_of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::REQUIRES_FIRST), next));
-            } else if !first_flags.optional && self.actions[first].runnable {
-                self.actions[first].runnable = false;
-                changed.first = true;
-            }
-        }
-        if order_flags.has(OrderFlags::PROMOTED_REQUIRES_FIRST) && of_rsc {
-            changed.merge(self.update_then(effect(OrderFlags::PROMOTED_REQUIRES_FIRST), next));
-        }
-        if order_flags.has(OrderFlags::ONE_OR_MORE) {
-            changed.merge(self.count_runnable(effect(OrderFlags::ONE_OR_MORE), next));
-        }
-        changed.merge(self.runnable_effects(effect(order_flags), index, next));
-        self.keep_in_graph(first, then, first_flags, then_flags, order_flags);
-        changed.then |= self.blocked_stop(first, then, order_flags);
-        changed
-    }
-
-    /// Counts runnable first actions, if one of several is enough.
-    fn count_runnable(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
         let mut changed = Changed::default();
-        if self.actions[effect.then].rsc.is_some() {
-            return self.update_then(effect, next);
-        }
-        if effect.flags.runnable {
-            let then = &mut self.actions[effect.then];
-            then.runnable_predecessors += 1;
-            if then.runnable_predecessors >= then.required_predecessors && !then.runnable {
-                then.runnable = true;
-                changed.then = true;
-            }
-        }
-        changed
-    }
-
-    /// Applies the effects of an ordering on whether actions are runnable.
-    fn runnable_effects(&mut self, all: Effect, index: usize, next: &mut Vec<ActionId>) -> Changed {
-        let mut changed = Changed::default();
-        let (first, then, order_flags) = (all.first, all.then, all.kind);
-        let effect = |kind| Effect { kind, ..all };
-        let of_rsc = self.actions[then].rsc.is_some();
-        if order_flags.has(OrderFlags::PROBE) && of_rsc {
-            let active = self.actions[first]
-                .rsc
-                .is_some_and(|rsc| !self.rscs[rsc].running_on.is_empty());
-            if !all.flags.runnable && active {
-                self.actions[then].before[index].flags = OrderFlags::NONE;
-                return changed;
-            }
-            changed.merge(self.update_then(effect(OrderFlags::NEEDS_RUNNABLE_FIRST), next));
-        }
-        if order_flags.has(OrderFlags::NEEDS_RUNNABLE_FIRST) {
-            if of_rsc {
-                changed.merge(self.update_then(effect(OrderFlags::NEEDS_RUNNABLE_FIRST), next));
-            } else if !all.flags.runnable && self.actions[then].runnable {
-                self.actions[then].runnable = false;
-                changed.then = true;
-            }
-        }
-        for kind in [
+        // Each effect sees the result of the effects before it, so their order matters.
+        for mut kind in [
+            OrderFlags::REQUIRES_THEN,
+            OrderFlags::RESTART,
+            OrderFlags::REQUIRES_FIRST,
+            OrderFlags::PROMOTED_REQUIRES_FIRST,
+            OrderFlags::ONE_OR_MORE,
+            OrderFlags::PROBE,
+            OrderFlags::NEEDS_RUNNABLE_FIRST,
             OrderFlags::MIGRATION_REQUIRES_FIRST,
             OrderFlags::PSEUDO_IF_FIRST_RUNS,
             OrderFlags::OPTIONAL,
             OrderFlags::ASYMMETRICAL,
         ] {
-            if order_flags.has(kind) && of_rsc {
-                changed.merge(self.update_then(effect(kind), next));
+            if !flags.has(kind) {
+                continue;
             }
+            if kind == OrderFlags::PROBE {
+                // A container that is already running can be probed although it can't be started.
+                let container = self.actions[first].resource;
+                if !first_flags.runnable && container.is_some_and(|id| self.status[id].is_running())
+                {
+                    self.actions[then].before[index].flags = OrderFlags::NONE;
+                    break;
+                }
+                kind = OrderFlags::NEEDS_RUNNABLE_FIRST;
+            }
+            changed |= self.apply_effect(Effect {
+                first,
+                then,
+                node,
+                first_flags,
+                kind,
+            });
         }
+        let first_happens = self.actions[first].runnable && !first_flags.optional;
+        if flags.has(OrderFlags::KEEPS_THEN_IN_GRAPH) && first_happens {
+            self.actions[then].always_in_graph = true;
+        }
+        if flags.has(OrderFlags::KEEPS_FIRST_IN_GRAPH) && !then_flags.optional {
+            self.actions[first].always_in_graph = true;
+        }
+        let mandatory =
+            OrderFlags::REQUIRES_THEN | OrderFlags::REQUIRES_FIRST | OrderFlags::RESTART;
+        changed.then |= flags.any(mandatory) && self.wait_for_blocked_stop(first, then);
         changed
     }
 
-    /// Keeps an optional action in the graph if the other action is required and the ordering has a
-    /// `KEEPS_*` flag.
-    fn keep_in_graph(
-        &mut self,
-        first: ActionId,
-        then: ActionId,
-        first_flags: Flags,
-        then_flags: Flags,
-        order_flags: OrderFlags,
-    ) {
-        if self.actions[first].runnable
-            && order_flags.has(OrderFlags::KEEPS_THEN_IN_GRAPH)
-            && !first_flags.optional
-        {
-            self.actions[then].always_in_graph = true;
-        }
-        if order_flags.has(OrderFlags::KEEPS_FIRST_IN_GRAPH) && !then_flags.optional {
-            self.actions[first].always_in_graph = true;
-        }
-    }
-
-    /// Makes an action unrunnable if it depends on a stop that is blocked.
-    fn blocked_stop(&mut self, first: ActionId, then: ActionId, order_flags: OrderFlags) -> bool {
-        let stop = &self.actions[first];
-        let Some(rsc) = stop.rsc else {
-            return false;
-        };
-        let resource = &self.rscs[rsc];
-        let relevant = order_flags
-            .any(OrderFlags::REQUIRES_THEN | OrderFlags::REQUIRES_FIRST | OrderFlags::RESTART);
-        if relevant
-            && !resource.managed
-            && resource.blocked
-            && !stop.runnable
-            && stop.is("stop")
-            && self.actions[then].runnable
-        {
-            self.actions[then].runnable = false;
-            if self.actions[then].reason.is_none() {
-                self.actions[then].reason = Some(Reason::Because("unrunnable", first));
-            }
-            return true;
-        }
-        false
-    }
-
-    /// Applies an effect according to the kind of the affected resource.
-    pub(super) fn update_then(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
-        let acting = if effect.kind == OrderFlags::REQUIRES_FIRST {
+    /// Applies an effect according to the kind of the resource that it changes.
+    pub(super) fn apply_effect(&mut self, effect: Effect) -> Changed {
+        let changes_first = effect.kind == OrderFlags::REQUIRES_FIRST;
+        let affected = if changes_first {
             effect.first
         } else {
             effect.then
         };
-        let rsc = self.actions[acting].rsc.expect("of a resource");
-        match self.rscs[rsc].kind {
-            Kind::Primitive => self.update_pair(effect, next),
-            Kind::Group => self.update_group(effect, next),
-            Kind::Clone | Kind::Bundle => self.update_collective(effect, next),
+        match self.actions[affected]
+            .resource
+            .map(|id| self.cluster[id].kind())
+        {
+            None => self.apply_without_resource(effect),
+            Some(ResourceKind::Primitive) => self.apply_to_pair(effect),
+            Some(ResourceKind::Group) => self.apply_to_group(effect),
+            Some(ResourceKind::Clone | ResourceKind::Bundle) => self.apply_to_collective(effect),
+        }
+    }
+
+    /// Applies an effect to a fencing, a shutdown, or one of the cluster's own pseudo actions.
+    fn apply_without_resource(&mut self, effect: Effect) -> Changed {
+        let before = self.own_flags(effect.then);
+        let then = &mut self.actions[effect.then];
+        match effect.kind {
+            OrderFlags::REQUIRES_THEN => then.optional &= effect.first_flags.optional,
+            OrderFlags::NEEDS_RUNNABLE_FIRST => then.runnable &= effect.first_flags.runnable,
+            OrderFlags::ONE_OR_MORE if effect.first_flags.runnable => {
+                let count = self.runnable_predecessors.entry(effect.then).or_insert(0);
+                *count += 1;
+                then.runnable |= then
+                    .predecessors_needed
+                    .is_some_and(|needed| *count >= needed);
+            }
+            _ => {}
+        }
+        Changed {
+            first: false,
+            then: self.own_flags(effect.then) != before,
         }
     }
 
     /// Applies an effect to the two actions themselves.
-    pub(super) fn update_pair(&mut self, effect: Effect, next: &mut Vec<ActionId>) -> Changed {
+    pub(super) fn apply_to_pair(&mut self, effect: Effect) -> Changed {
         let Effect {
             first,
             then,
-            flags,
-            kind,
+            first_flags,
             ..
         } = effect;
-        let before = (self.state_of(first), self.state_of(then));
-        match kind {
-            OrderFlags::ASYMMETRICAL => self.apply_asymmetric(first, then),
-            OrderFlags::REQUIRES_FIRST if !self.actions[then].optional => {
-                if !flags.optional {
-                    self.require(first, then);
-                }
-                if !self.actions[then].may_migrate {
-                    self.clear_migrate(first, then);
-                }
-            }
-            OrderFlags::PROMOTED_REQUIRES_FIRST => {
-                let promoted = self.actions[then]
-                    .rsc
-                    .is_some_and(|rsc| self.rscs[rsc].role == Role::Promoted);
-                if promoted && !self.actions[then].optional {
-                    self.require(first, then);
-                    if !self.actions[then].may_migrate {
-                        self.clear_migrate(first, then);
-                    }
-                }
-            }
-            OrderFlags::MIGRATION_REQUIRES_FIRST => self.migrate_with(first, then),
-            OrderFlags::PSEUDO_IF_FIRST_RUNS if !self.actions[first].runnable => {
-                self.clear_migrate(then, first);
-                self.actions[then].pseudo = false;
-            }
-            OrderFlags::NEEDS_RUNNABLE_FIRST if self.actions[then].runnable && !flags.runnable => {
-                self.forbid(then, first);
-                self.clear_migrate(then, first);
-            }
+        let (first_before, then_before) = (self.all_flags(first), self.all_flags(then));
+        let then_is_required = !self.actions[then].optional;
+        match effect.kind {
+            // A live migration doesn't interrupt the resource, so nothing has to restart after it.
             OrderFlags::REQUIRES_THEN
-                if self.actions[then].optional
-                    && !flags.optional
-                    && !self.actions[first].may_migrate =>
+                if !first_flags.optional && !self.actions[first].may_migrate =>
             {
                 self.require(then, first);
             }
-            OrderFlags::RESTART => self.restart(first, then),
+            OrderFlags::REQUIRES_FIRST if then_is_required => {
+                if !first_flags.optional {
+                    self.require(first, then);
+                }
+                self.migrate_only_together(first, then);
+            }
+            OrderFlags::PROMOTED_REQUIRES_FIRST if then_is_required => {
+                let resource = self.actions[then].resource;
+                if resource.is_some_and(|id| self.status[id].role == Role::Promoted) {
+                    self.require(first, then);
+                    self.migrate_only_together(first, then);
+                }
+            }
+            OrderFlags::NEEDS_RUNNABLE_FIRST
+                if self.actions[then].runnable && !first_flags.runnable =>
+            {
+                self.forbid(then, "unrunnable", first);
+                self.forbid_migration(then, first);
+            }
+            // The migration is off, so the start that it would have replaced is a real start again.
+            OrderFlags::PSEUDO_IF_FIRST_RUNS if !self.actions[first].runnable => {
+                self.forbid_migration(then, first);
+                self.actions[then].pseudo = false;
+            }
+            OrderFlags::MIGRATION_REQUIRES_FIRST => self.apply_migration_step(first, then),
+            OrderFlags::RESTART => self.apply_restart(first, then),
+            OrderFlags::ASYMMETRICAL => self.apply_asymmetrical(first, then),
             _ => {}
         }
         let changed = Changed {
-            first: before.0 != self.state_of(first),
-            then: before.1 != self.state_of(then),
+            first: first_before != self.all_flags(first),
+            then: then_before != self.all_flags(then),
         };
-        if changed.then
-            && self.actions[then]
-                .rsc
-                .is_some_and(|rsc| self.rscs[rsc].parent.is_some())
-        {
-            next.push(then);
+        // The flags of a group or clone are derived from its parts, when these are visited.
+        let is_part = self.actions[then]
+            .resource
+            .is_some_and(|id| self.cluster[id].parent.is_some());
+        if changed.then && is_part {
+            self.affected.push(then);
         }
         changed
     }
 
-    fn state_of(&self, id: ActionId) -> [bool; 4] {
+    fn all_flags(&self, id: ActionId) -> [bool; 4] {
         let action = &self.actions[id];
         [
             action.optional,
@@ -268,113 +196,115 @@ impl WorkingSet<'_> {
         ]
     }
 
-    /// Records that the action `cause` has changed the action `id`, unless `id` already has a
-    /// reason.
-    fn record_cause(&mut self, id: ActionId, change: &'static str, cause: ActionId) {
-        let same =
-            self.actions[id].rsc.is_some() && self.actions[id].rsc == self.actions[cause].rsc;
-        let own = self.actions[cause].reason.clone();
-        let slot = &mut self.actions[id].reason;
-        if slot.is_none() {
-            *slot = if same {
-                own
-            } else {
-                Some(Reason::Because(change, cause))
-            };
+    /// Makes `then` unrunnable if `first` is the stop of a blocked resource, which never happens.
+    /// Returns true if that is a change.
+    fn wait_for_blocked_stop(&mut self, first: ActionId, then: ActionId) -> bool {
+        let stop = &self.actions[first];
+        let is_blocked = stop.task == Task::Stop
+            && !stop.runnable
+            && stop.resource.is_some_and(|id| self.status[id].blocked);
+        let then = &mut self.actions[then];
+        if !is_blocked || !then.runnable {
+            return false;
         }
+        then.runnable = false;
+        then.reason
+            .get_or_insert(ActionReason::Because("unrunnable", first));
+        true
     }
 
-    /// Makes the action `id` required because of `cause`.
-    fn require(&mut self, id: ActionId, cause: ActionId) {
-        if self.actions[id].optional {
-            self.actions[id].optional = false;
-            self.record_cause(id, "required", cause);
-        }
-    }
-
-    /// Makes the action `id` unrunnable because of `cause`.
-    fn forbid(&mut self, id: ActionId, cause: ActionId) {
-        self.forbid_because(id, "unrunnable", cause);
-    }
-
-    fn forbid_because(&mut self, id: ActionId, why: &'static str, cause: ActionId) {
-        if self.actions[id].runnable {
-            self.actions[id].runnable = false;
-            self.record_cause(id, why, cause);
-        }
-    }
-
-    /// Rules out that the action `id` is part of a live migration, because of `cause`.
-    fn clear_migrate(&mut self, id: ActionId, cause: ActionId) {
-        if self.actions[id].may_migrate {
-            self.actions[id].may_migrate = false;
-            self.record_cause(id, "unmigrateable", cause);
-        }
-    }
-
-    /// Applies a one-way ordering: if `first` can't run, `then` is blocked, unless its resource is
-    /// already in the state that `then` leads to.
-    fn apply_asymmetric(&mut self, first: ActionId, then: ActionId) {
-        let Some(rsc) = self.actions[then].rsc else {
+    /// Applies a one-way ordering: if `first` can't run, `then` is blocked.
+    fn apply_asymmetrical(&mut self, first: ActionId, then: ActionId) {
+        let action = &self.actions[then];
+        let Some(resource) = action.resource.filter(|_| !self.actions[first].runnable) else {
             return;
         };
-        if self.actions[first].runnable {
-            return;
-        }
-        let later = &self.actions[then];
-        if later.optional {
-            let role = self.role(rsc, true);
-            if role == Role::Stopped && later.is("stop") {
-                return;
+        // Blocking what has already happened would stop a resource that may keep running.
+        let role = self.status.role(self.cluster, resource);
+        let has_happened = match (&action.task, action.node) {
+            (Task::Stop, _) => role == Role::Stopped,
+            (Task::Start, Some(node)) => {
+                role >= Role::Started && self.status[resource].running_on == [node]
             }
-            if role >= Role::Started && later.is("start") && later.node.is_some() {
-                let running = &self.rscs[rsc].running_on;
-                if running.len() == 1 && running.first().copied() == later.node {
-                    return;
-                }
-            }
+            _ => false,
+        };
+        if !(action.optional && has_happened) {
+            self.require(then, first);
+            self.forbid(then, "unrunnable", first);
         }
-        self.require(then, first);
-        self.forbid(then, first);
     }
 
     /// Ties a step of a live migration to the next: `first` can only run if `then` can be part of
     /// the migration.
-    fn migrate_with(&mut self, first: ActionId, then: ActionId) {
-        let later = &self.actions[then];
-        let (runnable, required) = (later.runnable, !later.optional);
-        if !runnable {
-            self.forbid(first, then);
-        } else if !later.may_migrate {
-            self.forbid_because(first, self.rules.cannot_migrate(), then);
-        }
-        if required {
-            self.require(first, then);
-        }
-    }
-
-    /// Applies a restart: the stop and start of one resource, or of two that depend on each other.
-    fn restart(&mut self, first: ActionId, then: ActionId) {
-        let (earlier, later) = (&self.actions[first], &self.actions[then]);
-        let same = earlier.rsc == later.rsc;
-        let managed = later.rsc.is_some_and(|rsc| self.rscs[rsc].managed);
-        let required = !later.optional;
-        let cannot_start = !later.runnable && managed && same;
-        if !required && !cannot_start {
-            return;
-        }
-        if earlier.runnable {
-            self.require(first, then);
+    fn apply_migration_step(&mut self, first: ActionId, then: ActionId) {
+        if !self.actions[then].runnable {
+            self.forbid(first, "unrunnable", then);
+        } else if !self.actions[then].may_migrate {
+            self.forbid(first, self.cluster.release.cannot_migrate(), then);
         }
         if !self.actions[then].optional {
             self.require(first, then);
         }
+    }
+
+    /// Applies a restart: the stop and start of one resource, or the stops of two members of a
+    /// group.
+    fn apply_restart(&mut self, first: ActionId, then: ActionId) {
+        let (stop, later) = (&self.actions[first], &self.actions[then]);
+        // A running resource that may no longer start must stop, if it can.
+        let is_managed = later.resource.is_some_and(|id| self.status[id].managed);
+        let may_not_start = !later.runnable && is_managed && stop.resource == later.resource;
+        if later.optional && !may_not_start {
+            return;
+        }
+        if stop.runnable || !later.optional {
+            self.require(first, then);
+        }
+        self.migrate_only_together(first, then);
+        if !self.actions[first].optional && !self.actions[first].runnable {
+            self.forbid(then, "unrunnable", first);
+        }
+    }
+
+    /// Rules out a live migration for `first` unless `then` is part of one too.
+    fn migrate_only_together(&mut self, first: ActionId, then: ActionId) {
         if !self.actions[then].may_migrate {
-            self.clear_migrate(first, then);
+            self.forbid_migration(first, then);
         }
-        let earlier = &self.actions[first];
-        if !earlier.optional && !earlier.runnable {
-            self.forbid(then, first);
+    }
+
+    fn require(&mut self, id: ActionId, cause: ActionId) {
+        if core::mem::take(&mut self.actions[id].optional) {
+            self.record_cause(id, "required", cause);
         }
+    }
+
+    /// Makes an action unrunnable. `state` is the word for `cause` in the reason.
+    fn forbid(&mut self, id: ActionId, state: &'static str, cause: ActionId) {
+        if core::mem::take(&mut self.actions[id].runnable) {
+            self.record_cause(id, state, cause);
+        }
+    }
+
+    fn forbid_migration(&mut self, id: ActionId, cause: ActionId) {
+        if core::mem::take(&mut self.actions[id].may_migrate) {
+            self.record_cause(id, "unmigrateable", cause);
+        }
+    }
+
+    /// Records that the action `cause` has changed the action `id`, unless `id` already has a
+    /// reason.
+    fn record_cause(&mut self, id: ActionId, state: &'static str, cause: ActionId) {
+        let (action, other) = (&self.actions[id], &self.actions[cause]);
+        if action.reason.is_some() {
+            return;
+        }
+        // "Because it must start" explains no stop, so the other action's own reason is passed on.
+        self.actions[id].reason = if action.resource.is_some() && action.resource == other.resource
+        {
+            other.reason.clone()
+        } else {
+            Some(ActionReason::Because(state, cause))
+        };
     }
 }

@@ -7,27 +7,36 @@ use core::cmp::Ordering;
 use super::RuleContext;
 use crate::cib::Attrs;
 
-pub(super) fn test(context: &RuleContext<'_>, e: &Attrs) -> bool {
-    let (Some(attribute), Some(op)) = (e.get("attribute"), e.get("operation")) else {
+pub(super) fn test(context: &RuleContext<'_>, expression: &Attrs) -> bool {
+    let (Some(attribute), Some(op)) = (expression.get("attribute"), expression.get("operation"))
+    else {
         return false;
     };
-    if context.node.is_none() && !context.rules.allows_node_expressions_everywhere() {
+    if context.node.is_none() && !context.release.allows_node_expressions_everywhere() {
         return false;
     }
     let attribute = context.expand(attribute);
-    let left = context.node.and_then(|n| n.get(&*attribute)).map(|v| &**v);
-    let written = e.get("value");
-    let right = match e.get("value-source") {
-        Some("param") => written.and_then(|w| context.params?.get(w)).map(|v| &**v),
-        Some("meta") => written.and_then(|w| context.meta?.get(w)).map(|v| &**v),
-        _ => written.filter(|w| !w.is_empty() || context.rules.values_may_be_empty()),
+    let left = context
+        .node
+        .and_then(|values| values.get(&*attribute))
+        .map(|value| &**value);
+    let written = expression.get("value");
+    let right = match expression.get("value-source") {
+        Some("param") => written
+            .and_then(|written| context.params?.get(written))
+            .map(|value| &**value),
+        Some("meta") => written
+            .and_then(|written| context.meta?.get(written))
+            .map(|value| &**value),
+        _ => written.filter(|written| !written.is_empty() || context.release.values_may_be_empty()),
     };
     match op {
         "defined" => return left.is_some(),
         "not_defined" => return left.is_none(),
         _ => {}
     }
-    let order = compare(left, right, kind(e.get("type"), op, left, right));
+    let order = compare(left, right, kind(expression.get("type"), op, left, right));
+    // A missing value differs from any value, but is neither less nor greater.
     match op {
         "eq" => order == Ordering::Equal,
         "ne" => order != Ordering::Equal,
@@ -61,7 +70,7 @@ fn kind(
     left: Option<&str>,
     right: Option<&str>,
 ) -> ComparisonType {
-    let fraction = |v: Option<&str>| v.is_some_and(|v| v.contains('.'));
+    let fraction = |value: Option<&str>| value.is_some_and(|value| value.contains('.'));
     match written {
         Some("integer") => ComparisonType::Integer,
         Some("number") => ComparisonType::Number,
@@ -78,59 +87,60 @@ fn kind(
 }
 
 fn compare(left: Option<&str>, right: Option<&str>, kind: ComparisonType) -> Ordering {
-    let (Some(l), Some(r)) = (left, right) else {
+    let (Some(left), Some(right)) = (left, right) else {
         return left.is_some().cmp(&right.is_some());
     };
+    // As in Pacemaker, values that aren't numbers are compared as text instead.
     match kind {
-        ComparisonType::Integer => match (integer(l), integer(r)) {
-            (Some(a), Some(b)) => a.cmp(&b),
-            _ => compare_ignoring_case(l, r),
+        ComparisonType::Integer => match (integer(left), integer(right)) {
+            (Some(left), Some(right)) => left.cmp(&right),
+            _ => compare_ignoring_case(left, right),
         },
-        ComparisonType::Number => match (number(l), number(r)) {
-            (Some(a), Some(b)) => a.partial_cmp(&b).unwrap_or(Ordering::Equal),
-            _ => compare_ignoring_case(l, r),
+        ComparisonType::Number => match (number(left), number(right)) {
+            (Some(left), Some(right)) => left.partial_cmp(&right).unwrap_or(Ordering::Equal),
+            _ => compare_ignoring_case(left, right),
         },
-        ComparisonType::Version => compare_versions(l, r),
-        ComparisonType::Text => compare_ignoring_case(l, r),
+        ComparisonType::Version => compare_versions(left, right),
+        ComparisonType::Text => compare_ignoring_case(left, right),
     }
 }
 
 /// Parses the integer that a text begins with, as C's `strtoll` does: `1.9` and `1kg` are 1. `None`
 /// if there is none, or it overflows.
-fn integer(s: &str) -> Option<i64> {
-    let s = s.trim_start();
-    let digits = s.strip_prefix(['+', '-']).unwrap_or(s);
+fn integer(text: &str) -> Option<i64> {
+    let text = text.trim_start();
+    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     let rest = digits.trim_start_matches(|c: char| c.is_ascii_digit());
-    s[..s.len() - rest.len()].parse().ok()
+    text[..text.len() - rest.len()].parse().ok()
 }
 
 /// Parses the decimal number that a text begins with, as C's `strtod` does: `1.5kg` is 1.5.
-fn number(s: &str) -> Option<f64> {
-    let s = s.trim_start();
-    let mut ends = (1..=s.len()).rev();
-    ends.find_map(|end| s.get(..end)?.parse().ok())
+fn number(text: &str) -> Option<f64> {
+    let text = text.trim_start();
+    let mut ends = (1..=text.len()).rev();
+    ends.find_map(|end| text.get(..end)?.parse().ok())
 }
 
 /// Compares two texts, ignoring ASCII case.
-fn compare_ignoring_case(l: &str, r: &str) -> Ordering {
-    let lower = |s: &str| {
-        s.bytes()
-            .map(|b| b.to_ascii_lowercase())
+fn compare_ignoring_case(left: &str, right: &str) -> Ordering {
+    let lower = |text: &str| {
+        text.bytes()
+            .map(|byte| byte.to_ascii_lowercase())
             .collect::<Vec<_>>()
     };
-    lower(l).cmp(&lower(r))
+    lower(left).cmp(&lower(right))
 }
 
 /// Compares versions part by part as numbers; a missing part is 0.
-pub(crate) fn compare_versions(l: &str, r: &str) -> Ordering {
-    let part = |s: Option<&str>| s.map_or(0, crate::cib::value::leading_integer);
-    let (mut a, mut b) = (l.split('.'), r.split('.'));
+pub(crate) fn compare_versions(left: &str, right: &str) -> Ordering {
+    let part = |text: Option<&str>| text.map_or(0, crate::cib::value::leading_integer);
+    let (mut left, mut right) = (left.split('.'), right.split('.'));
     loop {
-        let (x, y) = (a.next(), b.next());
-        if x.is_none() && y.is_none() {
+        let (left, right) = (left.next(), right.next());
+        if left.is_none() && right.is_none() {
             return Ordering::Equal;
         }
-        let order = part(x).cmp(&part(y));
+        let order = part(left).cmp(&part(right));
         if order != Ordering::Equal {
             return order;
         }

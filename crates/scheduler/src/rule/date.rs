@@ -9,26 +9,30 @@ use crate::cib::value::Period;
 use crate::cib::{Attrs, Cib, Constraint, DateExpression, Expression, NvSet, Resource, Rule};
 
 /// Returns the start and the end of a date expression, in seconds since the Unix epoch.
-fn range(e: &DateExpression) -> (Option<i64>, Option<i64>) {
-    let start = e.attrs.get("start").and_then(parse);
-    let mut end = e.attrs.get("end").and_then(parse);
-    if let (Some(start), None, Some(d)) = (start, end, &e.duration) {
-        end = Some(add(start, Period::from_attrs(d)));
+fn range(expression: &DateExpression) -> (Option<i64>, Option<i64>) {
+    let start = expression.attrs.get("start").and_then(parse);
+    let mut end = expression.attrs.get("end").and_then(parse);
+    if let (Some(start), None, Some(duration)) = (start, end, &expression.duration) {
+        end = Some(add(start, Period::from_attrs(duration)));
     }
     (start, end)
 }
 
-pub(super) fn test(context: &RuleContext<'_>, e: &DateExpression) -> bool {
-    let (now, (start, end)) = (context.now, range(e));
-    let invalid = |name, date: Option<i64>| e.attrs.get(name).is_some() && date.is_none();
-    if (invalid("start", start) || invalid("end", end)) && !context.rules.ignores_invalid_dates() {
+pub(super) fn test(context: &RuleContext<'_>, expression: &DateExpression) -> bool {
+    let (now, (start, end)) = (context.now, range(expression));
+    let invalid = |name, date: Option<i64>| expression.attrs.get(name).is_some() && date.is_none();
+    if (invalid("start", start) || invalid("end", end)) && !context.release.ignores_invalid_dates()
+    {
         return false;
     }
-    match e.attrs.get("operation").unwrap_or("in_range") {
-        "in_range" => start.is_none_or(|s| now >= s) && end.is_none_or(|e| now <= e),
-        "gt" => start.is_some_and(|s| now > s),
-        "lt" => end.is_some_and(|e| now < e),
-        "date_spec" => e.spec.as_ref().is_some_and(|spec| spec_holds(now, spec)),
+    match expression.attrs.get("operation").unwrap_or("in_range") {
+        "in_range" => start.is_none_or(|start| now >= start) && end.is_none_or(|end| now <= end),
+        "gt" => start.is_some_and(|start| now > start),
+        "lt" => end.is_some_and(|end| now < end),
+        "date_spec" => expression
+            .spec
+            .as_ref()
+            .is_some_and(|spec| spec_holds(now, spec)),
         _ => false,
     }
 }
@@ -49,7 +53,9 @@ pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
     sets.extend(&cib.crm_config);
     sets.extend(&cib.rsc_defaults);
     sets.extend(&cib.op_defaults);
-    cib.resources.iter().for_each(|it| add_sets(it, &mut sets));
+    cib.resources
+        .iter()
+        .for_each(|resource| add_sets(resource, &mut sets));
     let rules = sets.into_iter().filter_map(|set| set.rule.as_ref());
     rules.for_each(|rule| collect_dates(rule, &mut dates));
     let passed = dates.into_iter().map(|date| date.saturating_add(1));
@@ -59,18 +65,24 @@ pub fn next_date(cib: &Cib, now: i64) -> Option<i64> {
 fn add_sets<'a>(resource: &'a Resource, sets: &mut Vec<&'a NvSet>) {
     let mut add = |params: &'a [NvSet], meta: &'a [NvSet]| sets.extend(params.iter().chain(meta));
     match resource {
-        Resource::Primitive(it) => add(&it.params, &it.meta),
-        Resource::Group(it) => {
-            add(&it.params, &it.meta);
-            it.members.iter().for_each(|it| add(&it.params, &it.meta));
+        Resource::Primitive(primitive) => add(&primitive.params, &primitive.meta),
+        Resource::Group(parent) => {
+            add(&parent.params, &parent.meta);
+            parent
+                .members
+                .iter()
+                .for_each(|inner| add(&inner.params, &inner.meta));
         }
-        Resource::Clone(it) => {
-            add(&it.params, &it.meta);
-            add_sets(&it.child, sets);
+        Resource::Clone(parent) => {
+            add(&parent.params, &parent.meta);
+            add_sets(&parent.child, sets);
         }
-        Resource::Bundle(it) => {
-            add(&[], &it.meta);
-            it.primitive.iter().for_each(|it| add(&it.params, &it.meta));
+        Resource::Bundle(parent) => {
+            add(&[], &parent.meta);
+            parent
+                .primitive
+                .iter()
+                .for_each(|inner| add(&inner.params, &inner.meta));
         }
     }
 }
@@ -90,83 +102,106 @@ fn collect_dates(rule: &Rule, dates: &mut Vec<i64>) {
 }
 
 /// Converts a Gregorian date to days since the epoch.
+///
+/// An era has 400 years, and its years begin in March, so that a leap day comes last. The epoch is
+/// 719,468 days after 1 March of the year 0.
 fn days_from_civil(year: i64, month: i64, day: i64) -> i64 {
-    let y = if month <= 2 { year - 1 } else { year };
-    let era = y.div_euclid(400);
-    let yoe = y - era * 400;
-    let doy = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
-    era * 146_097 + yoe * 365 + yoe / 4 - yoe / 100 + doy - 719_468
+    let year = if month <= 2 { year - 1 } else { year };
+    let era = year.div_euclid(400);
+    let year_of_era = year - era * 400;
+    let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
+    era * 146_097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719_468
 }
 
 /// Converts days since the epoch to year, month and day.
 fn civil_from_days(days: i64) -> (i64, i64, i64) {
-    let z = days + 719_468;
-    let era = z.div_euclid(146_097);
-    let doe = z - era * 146_097;
-    let yoe = (doe - doe / 1460 + doe / 36_524 - doe / 146_096) / 365;
-    let doy = doe - (365 * yoe + yoe / 4 - yoe / 100);
-    let mp = (5 * doy + 2) / 153;
-    let month = if mp < 10 { mp + 3 } else { mp - 9 };
-    let year = yoe + era * 400 + i64::from(month <= 2);
-    (year, month, doy - (153 * mp + 2) / 5 + 1)
+    let days = days + 719_468;
+    let era = days.div_euclid(146_097);
+    let day_of_era = days - era * 146_097;
+    let year_of_era =
+        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+    let months_from_march = (5 * day_of_year + 2) / 153;
+    let month = if months_from_march < 10 {
+        months_from_march + 3
+    } else {
+        months_from_march - 9
+    };
+    let year = year_of_era + era * 400 + i64::from(month <= 2);
+    (
+        year,
+        month,
+        day_of_year - (153 * months_from_march + 2) / 5 + 1,
+    )
 }
 
 fn month_length(year: i64, month: i64) -> i64 {
-    let (y, m) = if month == 12 {
+    let (next_year, next_month) = if month == 12 {
         (year + 1, 1)
     } else {
         (year, month + 1)
     };
-    days_from_civil(y, m, 1) - days_from_civil(year, month, 1)
+    days_from_civil(next_year, next_month, 1) - days_from_civil(year, month, 1)
 }
 
 /// Adds a duration to a time. If the resulting month is too short for the day, its last day is
 /// used.
-fn add(time: i64, d: Period) -> i64 {
+fn add(time: i64, duration: Period) -> i64 {
     let (year, month, day) = civil_from_days(time.div_euclid(86_400));
     let months = (year.saturating_mul(12) + month - 1)
-        .saturating_add(d.months)
+        .saturating_add(duration.months)
         .clamp(0, 120_000);
     let (year, month) = (months.div_euclid(12), months.rem_euclid(12) + 1);
     let day = day.min(month_length(year, month));
-    (days_from_civil(year, month, day) * 86_400 + time.rem_euclid(86_400)).saturating_add(d.seconds)
+    (days_from_civil(year, month, day) * 86_400 + time.rem_euclid(86_400))
+        .saturating_add(duration.seconds)
 }
 
 /// Parses a date to seconds since the epoch; without an offset, it is in UTC.
-pub(crate) fn parse(s: &str) -> Option<i64> {
-    let s = s.trim();
-    if s == "epoch" {
+pub(crate) fn parse(text: &str) -> Option<i64> {
+    let text = text.trim();
+    if text == "epoch" {
         return Some(0);
     }
-    let (date, time) = match s.find(['T', ' ']) {
-        Some(i) => (&s[..i], s[i + 1..].trim()),
-        None => (s, ""),
+    let (date, time) = match text.find(['T', ' ']) {
+        Some(index) => (&text[..index], text[index + 1..].trim()),
+        None => (text, ""),
     };
     let day = parse_day(date)?;
     let (clock, offset) = split_offset(time)?;
     Some(day * 86_400 + parse_clock(clock)? - offset)
 }
 
-fn parse_day(s: &str) -> Option<i64> {
-    if let Some((year, week)) = s.split_once("-W").or_else(|| s.split_once('W')) {
+fn parse_day(text: &str) -> Option<i64> {
+    if let Some((year, week)) = text.split_once("-W").or_else(|| text.split_once('W')) {
         let digits: String = week.chars().filter(char::is_ascii_digit).collect();
         let week: i64 = digits.get(..2)?.parse().ok()?;
-        let day: i64 = digits.get(2..3).map_or(Some(1), |d| d.parse().ok())?;
+        let day: i64 = digits
+            .get(2..3)
+            .map_or(Some(1), |digits| digits.parse().ok())?;
+        // In ISO 8601, week 1 is the week with 4 January. The epoch was a Thursday.
         let january4 = days_from_civil(year.parse().ok()?, 1, 4);
         return Some(january4 - (january4 + 3).rem_euclid(7) + (week - 1) * 7 + day - 1);
     }
-    if !s.bytes().all(|b| b.is_ascii_digit() || b == b'-') {
+    if !text
+        .bytes()
+        .all(|byte| byte.is_ascii_digit() || byte == b'-')
+    {
         return None;
     }
-    let digits: String = s.chars().filter(char::is_ascii_digit).collect();
-    let n = |r: core::ops::Range<usize>| digits.get(r).and_then(|d| d.parse::<i64>().ok());
-    let year = n(0..4)?;
+    let digits: String = text.chars().filter(char::is_ascii_digit).collect();
+    let number = |range: core::ops::Range<usize>| {
+        digits
+            .get(range)
+            .and_then(|digits| digits.parse::<i64>().ok())
+    };
+    let year = number(0..4)?;
     match digits.len() {
         4 => Some(days_from_civil(year, 1, 1)),
-        6 => Some(days_from_civil(year, n(4..6)?, 1)),
-        7 => Some(days_from_civil(year, 1, 1) + n(4..7)? - 1),
+        6 => Some(days_from_civil(year, number(4..6)?, 1)),
+        7 => Some(days_from_civil(year, 1, 1) + number(4..7)? - 1),
         8 => {
-            let (month, day) = (n(4..6)?, n(6..8)?);
+            let (month, day) = (number(4..6)?, number(6..8)?);
             ((1..=12).contains(&month) && (1..=31).contains(&day))
                 .then(|| days_from_civil(year, month, day))
         }
@@ -180,27 +215,31 @@ fn split_offset(time: &str) -> Option<(&str, i64)> {
     }
     match time.rfind(['+', '-']) {
         None => Some((time, 0)),
-        Some(i) => {
-            let seconds = parse_clock(&time[i + 1..])?;
-            let sign = if time.as_bytes()[i] == b'-' { -1 } else { 1 };
-            Some((time[..i].trim(), sign * seconds))
+        Some(index) => {
+            let seconds = parse_clock(&time[index + 1..])?;
+            let sign = if time.as_bytes()[index] == b'-' {
+                -1
+            } else {
+                1
+            };
+            Some((time[..index].trim(), sign * seconds))
         }
     }
 }
 
-fn parse_clock(s: &str) -> Option<i64> {
-    if !s
+fn parse_clock(text: &str) -> Option<i64> {
+    if !text
         .bytes()
-        .all(|b| b.is_ascii_digit() || b == b':' || b == b'.')
+        .all(|byte| byte.is_ascii_digit() || byte == b':' || byte == b'.')
     {
         return None;
     }
-    let whole = s.split('.').next().unwrap_or("");
+    let whole = text.split('.').next().unwrap_or("");
     let digits: String = whole.chars().filter(char::is_ascii_digit).collect();
-    let part = |i: usize| {
+    let part = |index: usize| {
         digits
-            .get(i..i + 2)
-            .map_or(Some(0), |d| d.parse::<i64>().ok())
+            .get(index..index + 2)
+            .map_or(Some(0), |digits| digits.parse::<i64>().ok())
     };
     Some(part(0)? * 3600 + part(2)? * 60 + part(4)?)
 }
@@ -211,6 +250,7 @@ fn spec_holds(now: i64, spec: &Attrs) -> bool {
     let second = now.rem_euclid(86_400);
     let (year, month, monthday) = civil_from_days(day);
     let weekday = (day + 3).rem_euclid(7) + 1;
+    // A week belongs to the year of its Thursday.
     let thursday = day - weekday + 4;
     let (weekyear, _, _) = civil_from_days(thursday);
     let week = (thursday - days_from_civil(weekyear, 1, 1)) / 7 + 1;
@@ -231,12 +271,12 @@ fn spec_holds(now: i64, spec: &Attrs) -> bool {
 }
 
 fn in_range(value: i64, range: &str) -> bool {
-    let n = |s: &str| s.trim().parse::<i64>().ok();
+    let number = |text: &str| text.trim().parse::<i64>().ok();
     match range.split_once('-') {
-        None => n(range) == Some(value),
+        None => number(range) == Some(value),
         Some((low, high)) => {
-            (low.is_empty() || n(low).is_some_and(|l| value >= l))
-                && (high.is_empty() || n(high).is_some_and(|h| value <= h))
+            (low.is_empty() || number(low).is_some_and(|low| value >= low))
+                && (high.is_empty() || number(high).is_some_and(|high| value <= high))
         }
     }
 }
@@ -265,7 +305,7 @@ mod tests {
     fn next_date_covers_all_rules() {
         let rule = |id: &str, date: &str| {
             alloc::format!(
-                "<rule id=\"{id}\" score=\"1\"><date_expression id=\"{id}d\" {date}/></rule>"
+                "<rule id=\"{id}\" score=\"1\"><date_expression id=\"{id}duration\" {date}/></rule>"
             )
         };
         let (ban, set) = (

@@ -23,7 +23,7 @@ pub(crate) type Values = BTreeMap<Text, Text>;
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RuleContext<'a> {
     /// The Pacemaker release whose behaviour is reproduced.
-    pub(crate) rules: Release,
+    pub(crate) release: Release,
     /// Time in seconds since the epoch.
     pub(crate) now: i64,
     /// If set, the result of every date expression, whatever `now` is.
@@ -45,44 +45,50 @@ pub(crate) struct RuleContext<'a> {
 impl RuleContext<'_> {
     pub(crate) fn passes(&self, rule: &Rule) -> bool {
         let any = rule.attrs.get("boolean-op") == Some("or");
-        let mut tests = rule.expressions.iter().map(|e| self.test(e));
+        let mut tests = rule
+            .expressions
+            .iter()
+            .map(|expression| self.test(expression));
         if any {
-            tests.any(|t| t)
+            tests.any(|passes| passes)
         } else {
-            tests.all(|t| t)
+            tests.all(|passes| passes)
         }
     }
 
     fn test(&self, expression: &Expression) -> bool {
         match expression {
             Expression::Rule(rule) => self.passes(rule),
-            Expression::Attribute(e) => attribute::test(self, e),
-            Expression::Date(e) => self.date_result.unwrap_or_else(|| date::test(self, e)),
-            Expression::Resource(e) => self.agent.is_some_and(|(class, provider, kind)| {
-                attribute_matches(e, "class", Some(class))
-                    && attribute_matches(e, "provider", provider)
-                    && attribute_matches(e, "type", Some(kind))
+            Expression::Attribute(element) => attribute::test(self, element),
+            Expression::Date(element) => self
+                .date_result
+                .unwrap_or_else(|| date::test(self, element)),
+            Expression::Resource(element) => self.agent.is_some_and(|(class, provider, kind)| {
+                attribute_matches(element, "class", Some(class))
+                    && attribute_matches(element, "provider", provider)
+                    && attribute_matches(element, "type", Some(kind))
             }),
-            Expression::Operation(e) => self.op.is_some_and(|(name, interval)| {
-                attribute_matches(e, "name", Some(name))
-                    && e.get("interval")
-                        .is_none_or(|i| crate::cib::value::parse_ms(i) == Some(i64::from(interval)))
+            Expression::Operation(element) => self.op.is_some_and(|(name, interval)| {
+                attribute_matches(element, "name", Some(name))
+                    && element.get("interval").is_none_or(|wanted| {
+                        crate::cib::value::parse_ms(wanted) == Some(i64::from(interval))
+                    })
             }),
         }
     }
 
     /// Substitutes the groups matched by the location's pattern: `%1` is the first group.
-    pub(crate) fn expand(&self, s: &str) -> String {
-        if self.matched.is_empty() || !s.contains('%') {
-            return s.to_string();
+    pub(crate) fn expand(&self, text: &str) -> String {
+        if self.matched.is_empty() || !text.contains('%') {
+            return text.to_string();
         }
         let mut out = String::new();
-        let mut chars = s.chars().peekable();
+        let mut chars = text.chars().peekable();
         while let Some(c) = chars.next() {
-            match chars.peek().and_then(|d| d.to_digit(10)) {
-                Some(d) if c == '%' => {
+            match chars.peek().and_then(|next| next.to_digit(10)) {
+                Some(digit) if c == '%' => {
                     chars.next();
-                    out.push_str(self.matched.get(d as usize).map_or("", |m| m));
+                    out.push_str(self.matched.get(digit as usize).map_or("", |group| group));
                 }
                 _ => out.push(c),
             }
@@ -96,14 +102,14 @@ impl RuleContext<'_> {
     /// by descending score, and among equal scores the later set. The value `#default` removes a
     /// name.
     pub(crate) fn merge(&self, values: &mut Values, sets: &[NvSet], first_id: Option<&str>) {
-        let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|r| self.passes(r));
+        let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|rule| self.passes(rule));
         let sets = sorted(sets, first_id).filter(applies);
         add(values, sets.flat_map(|set| &set.pairs));
     }
 
     /// Merges like [`Self::merge`], but in the opposite order of precedence.
     pub(crate) fn merge_last(&self, values: &mut Values, sets: &[NvSet]) {
-        let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|r| self.passes(r));
+        let applies = |set: &&NvSet| set.rule.as_ref().is_none_or(|rule| self.passes(rule));
         let sets = sorted(sets, None).rev().filter(applies);
         add(values, sets.flat_map(|set| set.pairs.iter().rev()));
     }
@@ -141,10 +147,10 @@ fn sorted<'s>(
 
 /// Returns true if the expression has no attribute `key`, or if that attribute equals `actual`,
 /// ignoring case.
-fn attribute_matches(e: &Attrs, key: &str, actual: Option<&str>) -> bool {
-    match e.get(key) {
+fn attribute_matches(element: &Attrs, key: &str, actual: Option<&str>) -> bool {
+    match element.get(key) {
         None => true,
-        Some(want) => actual.is_some_and(|a| a.eq_ignore_ascii_case(want)),
+        Some(want) => actual.is_some_and(|actual| actual.eq_ignore_ascii_case(want)),
     }
 }
 

@@ -4,20 +4,23 @@
 //! same hashes as Pacemaker, and compares them.
 
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 
 use md5::{Digest as _, Md5};
 
-use super::cluster::WorkingSet;
-use crate::arena::{ActionId, NodeId, RscId};
+use super::cluster::Cluster;
+use super::task::Task;
+use crate::arena::{NodeId, ResourceId};
+use crate::cib::HistoryEntry;
 use crate::cib::value::parse_ms;
-use crate::cib::{HistoryEntry, Text};
 use crate::rule::{Values, compare_versions};
 
-/// Difference between the current parameters and those of an entry.
+/// The timeout of an operation that has none configured, in milliseconds.
+pub(crate) const DEFAULT_TIMEOUT_MS: u32 = 20_000;
+
+/// How the current parameters differ from those of a history entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ParamChange {
-    /// The parameters are the same, or no comparison is needed.
     Same,
     /// No digest was recorded.
     Unknown,
@@ -27,182 +30,118 @@ pub(crate) enum ParamChange {
     Restart,
 }
 
-impl WorkingSet<'_> {
-    /// Compares the parameters of an operation with the recorded digests.
-    pub(crate) fn params_change(
-        &self,
-        rsc: RscId,
-        node: NodeId,
-        entry: &HistoryEntry,
-        task: &str,
-        interval: u32,
-    ) -> ParamChange {
-        let change = self.digests_change(rsc, node, entry, task, interval);
-        if change != ParamChange::Same
-            && self.only_private_changed(rsc, node, entry, task, interval)
-        {
-            return ParamChange::Same;
+/// One call of an agent, with everything that its parameters depend on.
+#[derive(Clone, Copy)]
+pub(crate) struct Invocation<'i> {
+    pub(crate) cluster: &'i Cluster<'i>,
+    pub(crate) resource: ResourceId,
+    pub(crate) node: NodeId,
+    pub(crate) task: &'i Task,
+    pub(crate) interval_ms: u32,
+    /// The host of the resource's container, if it has one and that has been assigned.
+    pub(crate) container_host: Option<NodeId>,
+}
+
+impl Invocation<'_> {
+    /// Returns the parameters from which the digest is computed.
+    pub(crate) fn params(self) -> Values {
+        let Self {
+            cluster, resource, ..
+        } = self;
+        let mut values = cluster.params(resource, Some(self.node));
+        for (name, value) in self.operation_params() {
+            values.entry(name).or_insert(value);
         }
-        change
+        // The timeout is part of a recurring operation, so changing it starts the operation anew.
+        if self.interval_ms != 0 {
+            let spec = cluster.find_operation(resource, self.task, self.interval_ms);
+            let meta = cluster.operation_meta(resource, spec.as_ref(), self.task, self.interval_ms);
+            let timeout_ms = meta
+                .get("timeout")
+                .and_then(|timeout| parse_ms(timeout))
+                .filter(|ms| *ms > 0 || !cluster.release.operations_need_a_timeout())
+                .unwrap_or(DEFAULT_TIMEOUT_MS.into());
+            values.insert("CRM_meta_timeout".into(), timeout_ms.to_string().into());
+        }
+        if let Some(host) = self
+            .container_host
+            .filter(|_| cluster.awaits_host(resource))
+        {
+            values.insert("addr".into(), cluster[host].name.clone());
+        }
+        values
     }
 
-    fn digests_change(
-        &self,
-        rsc: RscId,
-        node: NodeId,
-        entry: &HistoryEntry,
-        task: &str,
-        interval: u32,
-    ) -> ParamChange {
-        if entry.digest.is_none() && entry.restart_digest().is_none() {
+    /// Returns the parameters that are configured for this operation only.
+    fn operation_params(self) -> Values {
+        let mut values = Values::new();
+        let cluster = self.cluster;
+        if let Some(spec) = cluster.find_operation(self.resource, self.task, self.interval_ms) {
+            cluster
+                .rule_context()
+                .merge(&mut values, &spec.element.params, None);
+        }
+        values
+    }
+
+    /// Like [`Self::compare_digests`], but ignores a difference that is only in secrets, because
+    /// they are often masked in a file that is shared for inspection.
+    pub(crate) fn change_since(self, entry: &HistoryEntry) -> ParamChange {
+        match self.compare_digests(entry) {
+            ParamChange::Same => ParamChange::Same,
+            _ if self.public_params_match(entry) => ParamChange::Same,
+            change => change,
+        }
+    }
+
+    /// Compares the current parameters with the digests in a history entry.
+    pub(super) fn compare_digests(self, entry: &HistoryEntry) -> ParamChange {
+        // An agent that can reload records a second digest, of the parameters that it can't reload.
+        let restart_digest = entry.restart_digest();
+        if entry.digest.is_none() && restart_digest.is_none() {
             return ParamChange::Unknown;
         }
-        let (params, own) = self.operation_params(rsc, node, task, interval);
-        if let Some(restart) = entry.restart_digest() {
-            let subset = match entry.force_restart() {
-                Some(names) => only(&params, |name| contains_name(names, name)),
-                None => params.clone(),
-            };
-            if digest(&subset) != restart {
+        let params = self.params();
+        if let Some(recorded) = restart_digest {
+            let names = entry.force_restart();
+            let mut fixed = params.clone();
+            fixed.retain(|name, _| names.is_none_or(|names| contains_name(names, name)));
+            if digest(&fixed) != recorded {
                 return ParamChange::Restart;
             }
         }
         if entry.digest.as_deref() == Some(&digest(&params)) {
-            ParamChange::Same
-        } else if interval == 0 && entry.restart_digest().is_some() && !own {
+            return ParamChange::Same;
+        }
+        // A reload only applies the resource's parameters, not those of one operation.
+        if self.interval_ms == 0 && restart_digest.is_some() && self.operation_params().is_empty() {
             ParamChange::Reload
         } else {
             ParamChange::Restart
         }
     }
 
-    /// Returns true if the parameters differ only in secrets. Secrets are often masked in a file
-    /// that is shared for inspection, so such a difference alone is ignored.
-    fn only_private_changed(
-        &self,
-        rsc: RscId,
-        node: NodeId,
-        entry: &HistoryEntry,
-        task: &str,
-        interval: u32,
-    ) -> bool {
+    fn public_params_match(self, entry: &HistoryEntry) -> bool {
         let Some(recorded) = entry.extra.get("op-secure-digest") else {
             return false;
         };
-        let old = entry
-            .feature_set
-            .as_deref()
-            .is_none_or(|v| compare_versions(v, "3.16.0").is_lt());
-        let mut params = if old {
-            self.params(rsc, Some(node))
+        // Before this feature set, the digest left out the parameters of the operation, and those
+        // that the fencer handles itself.
+        let feature_set = entry.feature_set.as_deref();
+        let is_old = feature_set.is_none_or(|version| compare_versions(version, "3.16.0").is_lt());
+        let mut params = if is_old {
+            self.cluster.params(self.resource, Some(self.node))
         } else {
-            self.operation_params(rsc, node, task, interval).0
+            self.params()
         };
         params.remove("CRM_meta_timeout");
-        let secret = entry.extra.get("op-secure-params").unwrap_or("");
-        let filtered = old && self.rscs[rsc].fence_device;
-        let public = only(&params, |name| {
-            !(contains_name(secret, name) || filtered && fencer_param(name))
-        });
-        digest(&public) == recorded
-    }
-
-    /// Returns true if the parameters have changed since an entry's failure.
-    pub(super) fn params_changed_since(
-        &self,
-        rsc: RscId,
-        node: NodeId,
-        entry: &HistoryEntry,
-    ) -> bool {
-        if self.awaits_host(rsc).is_some() {
-            return false;
+        let secrets = entry.extra.get("op-secure-params").unwrap_or("");
+        params.retain(|name, _| !contains_name(secrets, name));
+        if is_old && self.cluster[self.resource].is_fence_device() {
+            params.retain(|name, _| !is_fencer_param(name));
         }
-        let task = if &*entry.operation == "monitor" && entry.interval_ms == 0 {
-            "start"
-        } else {
-            &*entry.operation
-        };
-        matches!(
-            self.digests_change(rsc, node, entry, task, entry.interval_ms),
-            ParamChange::Restart | ParamChange::Reload
-        )
+        digest(&params) == recorded
     }
-
-    /// Returns the digest that is recorded when an action is carried out.
-    pub(crate) fn digest_to_record(&self, id: ActionId) -> Option<Text> {
-        let a = &self.actions[id];
-        let (rsc, node) = (a.rsc?, a.node?);
-        let is_once = a.interval_ms == 0;
-        let task = match &*a.task {
-            "start" | "monitor" | "promote" | "migrate_from" | "reload-agent" if is_once => "start",
-            "monitor" => "monitor",
-            _ => return None,
-        };
-        if a.pseudo || !self.rscs[rsc].is_primitive() {
-            return None;
-        }
-        let (params, _) = self.operation_params(rsc, node, task, a.interval_ms);
-        Some(Text::from(digest(&params)))
-    }
-
-    /// If the resource is a bundle's connection whose address is that of the container's host,
-    /// returns the container. Its parameters aren't known until the container has been assigned.
-    pub(crate) fn awaits_host(&self, rsc: RscId) -> Option<RscId> {
-        let r = &self.rscs[rsc];
-        r.remote_node?;
-        let container = r.container?;
-        let params = self.params(rsc, None);
-        let named = params.get("addr").is_some_and(|a| &**a == "#uname");
-        named.then_some(container)
-    }
-
-    /// Returns the agent's parameters for an operation, and whether any are specific to this
-    /// operation.
-    pub(crate) fn operation_params(
-        &self,
-        rsc: RscId,
-        node: NodeId,
-        task: &str,
-        interval: u32,
-    ) -> (Values, bool) {
-        let mut values = self.params(rsc, Some(node));
-        let mut extra = false;
-        let spec = self.find_operation(rsc, task, interval);
-        if let (Some(spec), Some(def)) = (&spec, self.rscs[rsc].def.as_deref()) {
-            let context = self.rule_context();
-            let mut own = Values::new();
-            context.merge(&mut own, &def.operations[spec.index].params, None);
-            extra = !own.is_empty();
-            for (name, value) in own {
-                values.entry(name).or_insert(value);
-            }
-        }
-        if interval != 0 {
-            let meta = self.operation_meta(rsc, spec.map(|s| s.index), task, interval);
-            let ms = meta
-                .get("timeout")
-                .and_then(|t| parse_ms(t))
-                .filter(|ms| *ms > 0 || !self.rules.operations_need_a_timeout())
-                .unwrap_or(20_000);
-            values.insert("CRM_meta_timeout".into(), format!("{ms}").into());
-        }
-        // The executing host fills in the address of a bundle's node.
-        if let Some(container) = self.awaits_host(rsc) {
-            let c = &self.rscs[container];
-            if let Some(host) = c.assigned.or_else(|| self.current_node(container)) {
-                values.insert("addr".into(), self.nodes[host].uname.clone());
-            }
-        }
-        (values, extra)
-    }
-}
-
-fn only(params: &Values, keep: impl Fn(&str) -> bool) -> Values {
-    params
-        .iter()
-        .filter(|(name, _)| keep(name))
-        .map(|(name, value)| (name.clone(), value.clone()))
-        .collect()
 }
 
 /// Returns true if a list contains a name; each name in it has a space on both sides.
@@ -211,7 +150,7 @@ fn contains_name(list: &str, name: &str) -> bool {
 }
 
 /// Returns true for parameters that are handled by the fencer and not declared by any agent.
-fn fencer_param(name: &str) -> bool {
+fn is_fencer_param(name: &str) -> bool {
     let Some(rest) = name.strip_prefix("pcmk_") else {
         return matches!(name, "provides" | "stonith-timeout");
     };
@@ -246,6 +185,7 @@ pub fn digest(params: &Values) -> String {
     format!("{:032x}", u128::from_be_bytes(Md5::digest(text).into()))
 }
 
+/// Escapes a value as Pacemaker does for digests, which isn't quite XML.
 fn escape(out: &mut String, value: &str) {
     for c in value.chars() {
         match c {

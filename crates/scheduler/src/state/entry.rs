@@ -2,107 +2,105 @@
 //! since its last start.
 
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 use super::result::{rc, status};
-use crate::cib::HistoryEntry;
+use super::task::Task;
+use crate::cib::{HistoryEntry, Text};
+use crate::sort::merge_sort;
+
+impl HistoryEntry {
+    pub(crate) fn task(&self) -> Task {
+        Task::from_name(&self.operation)
+    }
+
+    pub(super) fn is_probe(&self) -> bool {
+        self.interval_ms == 0 && self.task() == Task::Monitor
+    }
+
+    /// Returns true for the copy of a failed entry that is kept when later results replace it.
+    pub(super) fn is_last_failure(&self) -> bool {
+        self.id.ends_with("_last_failure_0")
+    }
+
+    /// Returns `RESOURCE_TASK_INTERVAL`, derived from the entry's fields if it isn't recorded.
+    pub(super) fn operation_key(&self) -> Text {
+        if let Some(key) = &self.key {
+            return key.clone();
+        }
+        let resource = self.id.strip_suffix("_last_failure_0");
+        match resource.or_else(|| self.id.strip_suffix("_last_0")) {
+            Some(resource) => format!("{resource}_{}_{}", self.operation, self.interval_ms).into(),
+            None => self.id.clone(),
+        }
+    }
+}
 
 /// Returns the entries, oldest first. Among entries of equal age, the last in the document comes
 /// first.
-pub(super) fn entries_by_age(ops: &[HistoryEntry]) -> Vec<&HistoryEntry> {
-    let mut entries: Vec<&HistoryEntry> = ops.iter().rev().collect();
-    // Comparison by age is not transitive if there are pending operations.
-    if entries
-        .windows(2)
-        .any(|two| by_age(two[0], two[1]) == Ordering::Greater)
-    {
-        crate::sort::merge_sort(&mut entries, &mut |a, b| by_age(a, b));
+pub(super) fn entries_by_age(entries: &[HistoryEntry]) -> Vec<&HistoryEntry> {
+    let mut entries: Vec<&HistoryEntry> = entries.iter().rev().collect();
+    // The comparison isn't transitive if operations are pending, so the standard sort may panic.
+    if !entries.is_sorted_by(|one, next| by_age(one, next).is_le()) {
+        merge_sort(&mut entries, &mut by_age);
     }
     entries
 }
 
-/// Compares entries by age, oldest first.
-fn by_age(a: &HistoryEntry, b: &HistoryEntry) -> Ordering {
-    if a.call_id >= 0 && b.call_id >= 0 {
-        if a.call_id != b.call_id {
-            return a.call_id.cmp(&b.call_id);
-        }
-        let times = (a.last_rc_change, b.last_rc_change);
-        return match times {
-            (Some(x), y) if Some(x) < y => Ordering::Less,
-            (x, Some(y)) if x > Some(y) => Ordering::Greater,
+/// Compares entries of one node by age, oldest first.
+fn by_age(one: &HistoryEntry, other: &HistoryEntry) -> Ordering {
+    // A pending operation has no call id yet.
+    let (one_pending, other_pending) = (one.call_id < 0, other.call_id < 0);
+    if !one_pending && !other_pending {
+        // The results of a recurring operation share its call id.
+        let by_time = match (one.last_rc_change, other.last_rc_change) {
+            (Some(one), Some(other)) => one.cmp(&other),
             _ => Ordering::Equal,
         };
+        return one.call_id.cmp(&other.call_id).then(by_time);
     }
-    if a.call_id == b.call_id && a.id == b.id {
+    if one.call_id == other.call_id && one.id == other.id {
         return Ordering::Equal;
     }
-    match (a.transition(), b.transition()) {
-        (Some((x, _, u)), Some((y, _, v))) if u == v && x != y => {
-            if x == -1 {
-                Ordering::Greater
-            } else if y == -1 {
-                Ordering::Less
-            } else {
-                x.cmp(&y)
-            }
+    match (one.transition(), other.transition()) {
+        // Transitions are only numbered in sequence by the same controller. A result that belongs
+        // to no transition has the number −1, and counts as the newest.
+        (Some((number, _, controller)), Some((other_number, _, other_controller)))
+            if controller == other_controller && number != other_number =>
+        {
+            (number == -1, number).cmp(&(other_number == -1, other_number))
         }
-        // A pending entry is the newer one.
-        _ => match (a.call_id < 0, b.call_id < 0) {
-            (true, false) => Ordering::Greater,
-            (false, true) => Ordering::Less,
-            _ => Ordering::Equal,
-        },
+        _ => one_pending.cmp(&other_pending),
     }
 }
 
-/// Returns the indices of the last start and the last successful stop, or −1 for none. Without a
-/// start, a promotion, demotion or successful monitor counts as one.
-pub(super) fn active_range(entries: &[&HistoryEntry]) -> (isize, isize) {
-    let (mut start, mut stop, mut monitor, mut clone) = (-1, -1, -1, -1);
-    for (i, e) in (0isize..).zip(entries) {
-        match &*e.operation {
-            "stop" if e.status == status::DONE => stop = i,
-            "start" | "migrate_from" => start = i,
-            "monitor" if monitor <= stop && matches!(e.rc, rc::OK | rc::RUNNING_PROMOTED) => {
-                monitor = i;
-            }
-            "promote" | "demote" => clone = i,
+/// Returns the indices of the last start and the last successful stop. Without a start, a
+/// promotion, demotion or successful monitor counts as one.
+pub(super) fn last_start_and_stop(entries: &[&HistoryEntry]) -> (Option<usize>, Option<usize>) {
+    let (mut start, mut stop, mut monitor, mut role_change) = (None, None, None, None);
+    for (index, entry) in entries.iter().enumerate() {
+        let found_running = matches!(entry.rc, rc::OK | rc::RUNNING_PROMOTED);
+        match entry.task() {
+            Task::Stop if entry.status == status::DONE => stop = Some(index),
+            Task::Start | Task::MigrateFrom => start = Some(index),
+            // Only the first monitor after a stop says when the resource was back.
+            Task::Monitor if monitor <= stop && found_running => monitor = Some(index),
+            Task::Promote | Task::Demote => role_change = Some(index),
             _ => {}
         }
     }
-    if start == -1 {
-        start = if clone == -1 { monitor } else { clone };
-    }
-    (start, stop)
+    (start.or(role_change).or(monitor), stop)
 }
 
 /// Returns the entries since the last start, oldest first; none if the resource was stopped
 /// afterwards.
-pub(crate) fn active_entries(ops: &[HistoryEntry]) -> Vec<&HistoryEntry> {
-    let mut entries = entries_by_age(ops);
-    let (start, stop) = active_range(&entries);
+pub(crate) fn active_entries(entries: &[HistoryEntry]) -> Vec<&HistoryEntry> {
+    let mut entries = entries_by_age(entries);
+    let (start, stop) = last_start_and_stop(&entries);
     if start < stop {
         return Vec::new();
     }
-    let first = usize::try_from(start).unwrap_or(0);
-    entries.split_off(first)
-}
-
-/// Returns the operation key, derived from the entry's fields if necessary.
-pub(super) fn key_of(entry: &HistoryEntry) -> String {
-    if let Some(key) = &entry.key {
-        key.to_string()
-    } else {
-        let id = &entry.id;
-        match id
-            .strip_suffix("_last_failure_0")
-            .or_else(|| id.strip_suffix("_last_0"))
-        {
-            Some(rsc) => format!("{rsc}_{}_{}", entry.operation, entry.interval_ms),
-            None => id.to_string(),
-        }
-    }
+    entries.drain(..start.unwrap_or(0));
+    entries
 }

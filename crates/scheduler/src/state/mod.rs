@@ -1,52 +1,52 @@
-//! The scheduler's data model, and the first stage of a run.
+//! Stage 1: reads the configuration and the status section.
 //!
-//! [`WorkingSet::new`] reads the options, nodes and resources from the configuration, and replays
-//! each node's operation history to find out what runs where and what has failed. All later stages
-//! work on that [`WorkingSet`].
+//! [`read`] returns a [`State`], which has four parts:
+//!
+//! * [`Cluster`] is what is configured: options, nodes and resources. No later stage changes it.
+//! * [`Status`] is the state of each node and resource. Later stages can only revise it through the
+//!   few methods that say why they must.
+//! * [`Scores`] begins with the bans that the histories call for.
+//! * [`Actions`] begins with the recovery that the histories call for.
 
 mod action;
-mod bundle;
-mod clone;
+mod builder;
 mod cluster;
-mod container;
+mod config;
 mod digest;
 mod entry;
 mod failcount;
-mod history;
-mod membership;
-mod migration;
-mod named;
 mod natural;
 mod node;
-mod node_state;
 mod operation;
-mod options;
 mod order_flags;
-mod reason;
+mod read;
 mod remote;
 mod resource;
-mod result;
+pub(crate) mod result;
 mod role;
-mod running;
-pub(crate) mod setup;
+mod scores;
+mod status;
 mod table;
-pub(crate) mod task;
+mod task;
 
-pub(crate) use action::{Action, Endpoint, NotifyKey, Ordering, Reason, Wait};
-pub(crate) use clone::{CloneData, NotifyActions};
-pub(crate) use cluster::{
-    Colocation, Location, LossPolicy, TicketConstraint, TicketState, WorkingSet,
+pub(crate) use action::{
+    Action, ActionReason, Actions, Endpoint, NotifyKey, NotifyPhase, Ordering, Wait,
 };
-pub(crate) use digest::ParamChange;
+pub(crate) use builder::ActionBuilder;
+pub(crate) use cluster::{Cluster, History, identifies_node};
+pub(crate) use config::PlacementStrategy;
 pub use digest::digest;
+pub(crate) use digest::{DEFAULT_TIMEOUT_MS, Invocation, ParamChange};
 pub(crate) use entry::active_entries;
-pub(crate) use named::strip_instance_number;
-pub(crate) use natural::natural_order;
-pub(crate) use node::{Node, NodeKind};
-pub(crate) use operation::{Needs, OpSpec};
-pub(crate) use options::{Config, NoQuorumPolicy, PlacementStrategy};
+pub(crate) use failcount::Failures;
+pub(crate) use node::{Amounts, NodeKind};
+pub(crate) use operation::OperationSpec;
 pub(crate) use order_flags::OrderFlags;
-pub(crate) use resource::{Definition, Discovery, Kind, MultipleActive, Replica, Rsc};
+pub(crate) use read::{State, read, read_configuration, read_unchecked};
+pub use resource::ResourceKind;
+pub(crate) use resource::{MultipleActive, Replica, Requires, strip_instance_number};
 pub use role::Role;
-pub(crate) use table::{ABSENT, NodeSet, Table};
+pub(crate) use scores::{Discovery, Scores};
+pub(crate) use status::{NodeStatus, Status};
+pub(crate) use table::Table;
 pub(crate) use task::Task;

@@ -4,38 +4,35 @@
 use core::cmp::Ordering;
 
 /// Compares names ignoring case, and digits as numbers.
-pub(crate) fn natural_order(a: &str, b: &str) -> Ordering {
-    let (mut a, mut b) = (a.as_bytes(), b.as_bytes());
-    loop {
-        match (a.first(), b.first()) {
-            (None, None) => return Ordering::Equal,
-            (None, _) => return Ordering::Less,
-            (_, None) => return Ordering::Greater,
-            (Some(x), Some(y)) if x.is_ascii_digit() && y.is_ascii_digit() => {
-                let (m, n) = (number(&mut a), number(&mut b));
-                if m != n {
-                    return m.cmp(&n);
-                }
-            }
-            (Some(x), Some(y)) => {
-                let order = x.to_ascii_lowercase().cmp(&y.to_ascii_lowercase());
-                if order != Ordering::Equal {
-                    return order;
-                }
-                a = &a[1..];
-                b = &b[1..];
-            }
+pub(crate) fn natural_order(left: &str, right: &str) -> Ordering {
+    let (mut left, mut right) = (left.as_bytes(), right.as_bytes());
+    while let (Some(left_byte), Some(right_byte)) = (left.first(), right.first()) {
+        let order = if left_byte.is_ascii_digit() && right_byte.is_ascii_digit() {
+            take_number(&mut left).cmp(&take_number(&mut right))
+        } else {
+            (left, right) = (&left[1..], &right[1..]);
+            left_byte
+                .to_ascii_lowercase()
+                .cmp(&right_byte.to_ascii_lowercase())
+        };
+        if order.is_ne() {
+            return order;
         }
     }
+    // One name is the beginning of the other.
+    left.len().cmp(&right.len())
 }
 
-fn number(s: &mut &[u8]) -> u64 {
-    let mut n: u64 = 0;
-    while let Some(d) = s.first().filter(|b| b.is_ascii_digit()) {
-        n = n.saturating_mul(10).saturating_add(u64::from(d - b'0'));
-        *s = &s[1..];
+/// Removes the digits from the beginning of `text`, and returns their value.
+fn take_number(text: &mut &[u8]) -> u64 {
+    let mut number: u64 = 0;
+    while let Some(digit) = text.first().filter(|byte| byte.is_ascii_digit()) {
+        number = number
+            .saturating_mul(10)
+            .saturating_add(u64::from(digit - b'0'));
+        *text = &text[1..];
     }
-    n
+    number
 }
 
 #[cfg(test)]

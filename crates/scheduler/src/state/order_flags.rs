@@ -1,5 +1,5 @@
 //! [`OrderFlags`], the effects that two ordered actions have on each other besides their sequence.
-//! They correspond to Pacemaker's ordering flags, and the module `propagation` applies them.
+//! The module `propagation` applies them.
 //!
 //! In the comments, "the first" and "the second" are the earlier and the later action.
 
@@ -31,7 +31,8 @@ impl OrderFlags {
     pub(crate) const PSEUDO_IF_FIRST_RUNS: Self = Self(1 << 7);
     /// Like `REQUIRES_THEN`, but only for instances on the first's node.
     pub(crate) const REQUIRES_THEN_ON_NODE: Self = Self(1 << 8);
-    /// The first is a probe.
+    /// The second is the probe of a connection. Like `NEEDS_RUNNABLE_FIRST`, unless the first's
+    /// resource is already running.
     pub(crate) const PROBE: Self = Self(1 << 9);
     /// A stop before the start of the same resource.
     pub(crate) const RESTART: Self = Self(1 << 10);
@@ -55,6 +56,11 @@ impl OrderFlags {
     pub(crate) const EVEN_IF_CONTAINED: Self = Self(1 << 19);
     /// If the second is required, the first is not needed.
     pub(crate) const THEN_CANCELS_FIRST: Self = Self(1 << 20);
+
+    /// Like `|`, for constants.
+    pub(crate) const fn with(self, other: Self) -> Self {
+        Self(self.0 | other.0)
+    }
 
     /// Returns true if all flags of `other` are set.
     pub(crate) fn has(self, other: Self) -> bool {

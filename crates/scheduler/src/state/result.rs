@@ -24,7 +24,11 @@ pub(crate) mod status {
     pub(crate) const CANCELLED: i32 = 1;
     pub(crate) const NOT_SUPPORTED: i32 = 3;
     pub(crate) const ERROR: i32 = 4;
+    /// The resource can't run on this node.
     pub(crate) const ERROR_HARD: i32 = 5;
+    /// The resource can't run on any node.
     pub(crate) const ERROR_FATAL: i32 = 6;
     pub(crate) const NOT_INSTALLED: i32 = 7;
+    /// The executor had no connection to the remote node.
+    pub(crate) const NOT_CONNECTED: i32 = 8;
 }

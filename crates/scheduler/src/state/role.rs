@@ -30,7 +30,7 @@ impl Role {
     }
 
     /// Parses current and old names, ignoring case.
-    pub(crate) fn parse(s: &str) -> Option<Self> {
+    pub(crate) fn parse(text: &str) -> Option<Self> {
         const NAMES: [(&str, Role); 6] = [
             ("Stopped", Role::Stopped),
             ("Started", Role::Started),
@@ -41,7 +41,7 @@ impl Role {
         ];
         NAMES
             .iter()
-            .find(|(n, _)| n.eq_ignore_ascii_case(s))
-            .map(|(_, r)| *r)
+            .find(|(name, _)| name.eq_ignore_ascii_case(text))
+            .map(|(_, role)| *role)
     }
 }

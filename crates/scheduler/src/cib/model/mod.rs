@@ -136,21 +136,20 @@ impl Cib {
     ///
     /// ```
     /// use ringwright_scheduler::cib::Cib;
-    /// use ringwright_scheduler::cib::{Clone, Colocation, HistoryEntry, Location, Order, Primitive};
+    /// use ringwright_scheduler::cib::{Clone, Colocation, HistoryEntry, Location, Order,
+    /// Primitive};
     ///
     /// let cib = Cib::builder()
     ///     .option("stonith-enabled", "false")
     ///     .node("n1")
     ///     .node("n2")
-    ///     .resource(Primitive::new("ip", "ocf:heartbeat:IPaddr2").param("ip", "192.0.2.7").monitor("10s"))
-    ///     .resource(Clone::promotable("db-clone", Primitive::new("db", "ocf:pacemaker:Stateful")))
-    ///     .constraint(Location::new("ip", "n1", 100))
-    ///     .constraint(Colocation::new("ip", "db-clone", 1_000_000).set("with-rsc-role", "Promoted"))
-    ///     .constraint(Order::new("db-clone", "ip").set("first-action", "promote"))
-    ///     .history("n1", "ip", [HistoryEntry::completed("monitor", 0, 7)])
-    ///     .build()?;
-    /// let text = cib.to_xml();
-    /// assert_eq!(Cib::parse("ours", &text).unwrap().cib, cib);
+    ///     .resource(Primitive::new("ip", "ocf:heartbeat:IPaddr2").param("ip",
+    ///     "192.0.2.7").monitor("10s")) .resource(Clone::promotable("db-clone",
+    ///     Primitive::new("db", "ocf:pacemaker:Stateful"))) .constraint(Location::new("ip", "n1",
+    ///     100)) .constraint(Colocation::new("ip", "db-clone", 1_000_000).set("with-rsc-role",
+    ///     "Promoted")) .constraint(Order::new("db-clone", "ip").set("first-action", "promote"))
+    ///     .history("n1", "ip", [HistoryEntry::completed("monitor", 0, 7)]) .build()?; let text =
+    ///     cib.to_xml(); assert_eq!(Cib::parse("ours", &text).unwrap().cib, cib);
     /// # Ok::<(), ringwright_scheduler::cib::BuildError>(())
     /// ```
     pub fn builder() -> CibBuilder {

@@ -241,9 +241,8 @@ fn describe_lifted_bans(before: &Cib, after: &Cib) -> String {
 fn stays_without_constraint(cib: &Cib, id: &str, node: &str) -> Result<bool, Failure> {
     let mut free = cib.clone();
     resource::clear(&mut free, id, Some(node))?;
-    let placed = place(&free, &Options::default()).map_err(|refused| {
-        Failure::new(format!("{}: not supported", refused.features.join(", ")))
-    })?;
+    let placed =
+        place(&free, &Options::default()).map_err(|error| Failure::new(error.to_string()))?;
     let leaves = |verb| matches!(verb, Verb::Move | Verb::Migrate | Verb::Stop | Verb::Demote);
     let mut changes = placed.changes.iter();
     Ok(!changes.any(|it| leaves(it.verb) && is_inside(cib, id, &it.resource)))

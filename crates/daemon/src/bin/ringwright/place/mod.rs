@@ -26,7 +26,7 @@ use ringwright_conf::term::Failure;
 use ringwright_daemon::control::client::Control;
 use ringwright_scheduler::cib::{Cib, EventError};
 use ringwright_scheduler::{
-    IneffectiveConstraint, Options, Overview, Placement, Release, UnsupportedFeatures,
+    IneffectiveConstraint, Options, Overview, PlaceError, Placement, Release, UnsupportedFeatures,
     ineffective_constraints, overview, place,
 };
 
@@ -186,7 +186,10 @@ fn place_file(
     let refused = |refused: UnsupportedFeatures| {
         Failure::with_status(UNUSABLE, input::describe_unsupported(&name, &cib, &refused))
     };
-    let placement = plan(&name, &cib, options).map_err(refused)?;
+    let placement = plan(&name, &cib, options).map_err(|error| match error {
+        PlaceError::Unsupported(features) => refused(features),
+        PlaceError::Contradiction(_) => Failure::with_status(UNUSABLE, format!("{name}: {error}")),
+    })?;
     let mut out = io::BufWriter::new(anstream::stdout().lock());
     if matches!(settings.form, Format::Quiet) {
         let before = if placement.changes.is_empty() {
@@ -227,7 +230,7 @@ fn place_file(
 
 /// Runs the scheduler. For a cluster that ringwright manages, it also frees steps that could never
 /// run, as ringwright's resource manager does.
-fn plan(name: &str, cib: &Cib, options: &Options) -> Result<Placement, UnsupportedFeatures> {
+fn plan(name: &str, cib: &Cib, options: &Options) -> Result<Placement, PlaceError> {
     let mut placement = place(cib, options)?;
     if is_run_by_ringwright(name, cib) {
         placement.graph.unstick();

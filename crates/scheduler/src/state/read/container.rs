@@ -8,10 +8,9 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-use super::remote::create_connection;
-use super::setup::nvset;
+use super::remote::{connection, ocf_primitive, operation};
 use crate::cib::value::{is_true, leading_integer};
-use crate::cib::{Bundle, Element, Operation, Primitive};
+use crate::cib::{Bundle, Element, Primitive};
 
 /// Directory on the hosts for container logs.
 const LOGS: &str = "/var/log/pacemaker/bundles";
@@ -27,11 +26,8 @@ const REPLICAS_MAX: i64 = 1_000;
 
 /// A directory or file of the host that is mounted in the containers.
 struct Mount {
-    /// The path on the host.
     source: String,
-    /// The path in the container.
     target: String,
-    /// The mount options.
     options: Option<String>,
     /// True if each replica mounts its own subdirectory of `source`.
     own: bool,
@@ -43,7 +39,6 @@ pub(super) struct Layout<'b> {
     prefix: &'b str,
     /// The container technology: `docker`, `podman` or `rkt`.
     agent: &'b str,
-    /// The container image.
     image: &'b str,
     /// The network mode of the containers, such as `host`.
     network: Option<&'b str>,
@@ -61,7 +56,6 @@ pub(super) struct Layout<'b> {
     netmask: Option<&'b str>,
     /// True if each container gets the names and addresses of all replicas in its hosts file.
     add_host: bool,
-    /// The mounts of each container.
     mounts: Vec<Mount>,
     /// The port mappings, each as the port on the host and the port in the container.
     ports: Vec<(String, String)>,
@@ -76,47 +70,55 @@ pub(super) struct Layout<'b> {
 }
 
 impl<'b> Layout<'b> {
-    pub(super) fn new(b: &'b Bundle) -> Self {
-        let c = &b.container.attrs;
+    pub(super) fn new(bundle: &'b Bundle) -> Self {
+        let container = &bundle.container.attrs;
         let number = |names: &[&str]| {
-            let text = names.iter().find_map(|n| c.get(n));
-            text.map(|t| leading_integer(t).clamp(0, REPLICAS_MAX))
+            let text = names.iter().find_map(|name| container.get(name));
+            text.map(|text| leading_integer(text).clamp(0, REPLICAS_MAX))
         };
-        let small = |n: i64| u32::try_from(n).unwrap_or(0);
-        let net = |name: &str| b.network.as_ref().and_then(|n| n.attrs.get(name));
+        let small = |count: i64| u32::try_from(count).unwrap_or(0);
+        let net = |name: &str| {
+            bundle
+                .network
+                .as_ref()
+                .and_then(|network| network.attrs.get(name))
+        };
         let promoted = number(&["promoted-max", "masters"]).unwrap_or(0);
-        let replicas = number(&["replicas"]).filter(|n| *n > 0);
-        let per_host = number(&["replicas-per-host"]).filter(|n| *n > 0);
+        let replicas = number(&["replicas"]).filter(|count| *count > 0);
+        let per_host = number(&["replicas-per-host"]).filter(|count| *count > 0);
         let (control_port, first_ip) = (net("control-port"), net("ip-range-start"));
         let mut layout = Self {
-            prefix: b.attrs.id(),
-            agent: &b.container.name,
-            image: c.get("image").unwrap_or(""),
-            network: c.get("network"),
-            command: c.get("run-command"),
-            options: c.get("options"),
+            prefix: bundle.attrs.id(),
+            agent: &bundle.container.name,
+            image: container.get("image").unwrap_or(""),
+            network: container.get("network"),
+            command: container.get("run-command"),
+            options: container.get("options"),
             control_port,
             first_ip,
             interface: net("host-interface"),
             netmask: net("host-netmask"),
-            add_host: net("add-host").is_none_or(|v| is_true(Some(v))),
+            add_host: net("add-host").is_none_or(|value| is_true(Some(value))),
             mounts: Vec::new(),
             ports: Vec::new(),
             replicas: small(replicas.unwrap_or(promoted.max(1))),
             per_host: i32::try_from(per_host.unwrap_or(1)).unwrap_or(1),
             promoted_max: small(promoted),
-            filled: b.primitive.is_some() && (control_port.is_some() || first_ip.is_some()),
+            filled: bundle.primitive.is_some() && (control_port.is_some() || first_ip.is_some()),
         };
         // Without addresses, the port can only be used once per host.
         if first_ip.is_none() {
             layout.per_host = 1;
         }
-        layout.read_mappings(b);
+        layout.read_mappings(bundle);
         layout
     }
 
-    fn read_mappings(&mut self, b: &Bundle) {
-        let ports = b.network.iter().flat_map(|n| n.named("port-mapping"));
+    fn read_mappings(&mut self, bundle: &Bundle) {
+        let ports = bundle
+            .network
+            .iter()
+            .flat_map(|network| network.named("port-mapping"));
         for port in ports {
             let get = |name: &str| port.attrs.get(name).map(ToString::to_string);
             let outside = get("port").or_else(|| get("range"));
@@ -125,8 +127,12 @@ impl<'b> Layout<'b> {
                 self.ports.push((outside, inside));
             }
         }
-        for m in b.storage.iter().flat_map(|s| s.named("storage-mapping")) {
-            self.mounts.extend(mount(m));
+        for mount in bundle
+            .storage
+            .iter()
+            .flat_map(|storage| storage.named("storage-mapping"))
+        {
+            self.mounts.extend(read_mount(mount));
         }
         if !self.filled {
             return;
@@ -153,18 +159,19 @@ impl<'b> Layout<'b> {
         for part in self.first_ip?.split('.') {
             parts.push(part.parse().ok()?);
         }
-        let [a, b, mut c, mut d] = parts[..] else {
+        let [first, second, mut third, mut fourth] = parts[..] else {
             return None;
         };
         for _ in 0..number {
-            if d > 253 {
-                c += 1;
-                d = 1;
+            // Skip the broadcast address and the network's own address.
+            if fourth > 253 {
+                third += 1;
+                fourth = 1;
             } else {
-                d += 1;
+                fourth += 1;
             }
         }
-        Some(format!("{a}.{b}.{c}.{d}"))
+        Some(format!("{first}.{second}.{third}.{fourth}"))
     }
 
     fn host_options(&self) -> String {
@@ -197,9 +204,9 @@ impl<'b> Layout<'b> {
         let port = self.control_port.unwrap_or(REMOTE_PORT);
         words.push(format!("{env}PCMK_remote_port={port}"));
         let mounts = self.mounts.iter().enumerate();
-        words.extend(mounts.map(|(volume, m)| {
-            let source = m.source_of(prefix, number);
-            m.option(&source, rkt.then_some(volume))
+        words.extend(mounts.map(|(volume, mount)| {
+            let source = mount.source_of(prefix, number);
+            mount.option(&source, rkt.then_some(volume))
         }));
         let ip = self.ip(number);
         for (outside, inside) in &self.ports {
@@ -213,7 +220,7 @@ impl<'b> Layout<'b> {
         words.extend(self.options.map(ToString::to_string));
         // Keep the space even if no hosts follow.
         words.push(self.host_options());
-        let spaced: Vec<String> = words.iter().map(|w| format!(" {w}")).collect();
+        let spaced: Vec<String> = words.iter().map(|word| format!(" {word}")).collect();
         spaced.concat()
     }
 
@@ -221,10 +228,10 @@ impl<'b> Layout<'b> {
         let points: Vec<String> = self
             .mounts
             .iter()
-            .filter(|m| m.own)
-            .map(|m| m.source_of(self.prefix, number))
+            .filter(|mount| mount.own)
+            .map(|mount| mount.source_of(self.prefix, number))
             .collect();
-        let text = |s: &str| s.to_string();
+        let text = |text: &str| text.to_string();
         let mut params = alloc::vec![
             ("image", text(self.image)),
             ("allow_pull", text("true")),
@@ -268,7 +275,7 @@ impl<'b> Layout<'b> {
             ("internal_rsc", "true".to_string()),
             ("container", container.to_string()),
         ];
-        create_connection(
+        connection(
             &self.node(number),
             &meta,
             &[("addr", addr), ("port", port)],
@@ -283,11 +290,11 @@ impl Mount {
         let target = &self.target;
         let more = |mark: char| {
             let options = self.options.as_ref();
-            options.map_or(String::new(), |o| format!("{mark}{o}"))
+            options.map_or(String::new(), |options| format!("{mark}{options}"))
         };
         match volume {
-            Some(n) => format!(
-                "--volume vol{n},kind=host,source={source}{} --mount volume=vol{n},target={target}",
+            Some(number) => format!(
+                "--volume vol{number},kind=host,source={source}{} --mount volume=vol{number},target={target}",
                 more(',')
             ),
             None => format!("-v {source}:{target}{}", more(':')),
@@ -303,8 +310,8 @@ impl Mount {
     }
 }
 
-fn mount(e: &Element) -> Option<Mount> {
-    let get = |name: &str| e.attrs.get(name).map(ToString::to_string);
+fn read_mount(element: &Element) -> Option<Mount> {
+    let get = |name: &str| element.attrs.get(name).map(ToString::to_string);
     let own = get("source-dir").is_none();
     Some(Mount {
         source: get("source-dir").or_else(|| get("source-dir-root"))?,
@@ -316,19 +323,9 @@ fn mount(e: &Element) -> Option<Mount> {
 
 /// Creates a primitive with the agent `ocf:heartbeat:{agent}` and a monitor every 60 s.
 fn implicit_primitive(id: &str, agent: &str, params: &[(&str, String)]) -> Primitive {
-    let mut p = Primitive::default();
-    for (k, v) in [
-        ("id", id),
-        ("class", "ocf"),
-        ("provider", "heartbeat"),
-        ("type", agent),
-    ] {
-        p.attrs.set(k, v);
-    }
-    p.params.push(nvset(params));
-    let mut monitor = Operation::default();
-    monitor.attrs.set("name", "monitor");
-    monitor.attrs.set("interval", "60s");
-    p.operations.push(monitor);
-    p
+    let mut primitive = ocf_primitive(id, "heartbeat", agent, params);
+    primitive
+        .operations
+        .push(operation(&[("name", "monitor"), ("interval", "60s")]));
+    primitive
 }

@@ -4,8 +4,8 @@
 use alloc::string::{String, ToString};
 
 use crate::cib::options::{Setting, new_name};
-use crate::cib::value::{is_true, parse_bool, version};
-use crate::cib::{Cib, Score};
+use crate::cib::value::{is_true, parse_bool, parse_score, version};
+use crate::cib::{Cib, INFINITY, Score, Text};
 use crate::release::Release;
 use crate::rule::{RuleContext, Values};
 
@@ -22,7 +22,7 @@ pub(crate) enum NoQuorumPolicy {
     /// Demote promoted instances, and stop the resources that can't be promoted.
     Demote,
     /// Fence all nodes of the partition.
-    Suicide,
+    Fence,
 }
 
 /// How capacities affect the choice of a node: the option `placement-strategy`.
@@ -39,6 +39,61 @@ pub(crate) enum PlacementStrategy {
     Balanced,
 }
 
+/// The scores of health attributes, according to `node-health-strategy`.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Health {
+    /// False with the strategy `none`. A rule can still read a colour then, and gets 0.
+    pub(crate) enabled: bool,
+    /// The score of a node before its health attributes are added.
+    pub(crate) base: Score,
+    red: Score,
+    yellow: Score,
+    green: Score,
+}
+
+impl Health {
+    /// Returns the score of `red`, `yellow` or `green`, in upper or lower case.
+    pub(crate) fn colour(&self, word: &str) -> Option<Score> {
+        let colours = [
+            ("red", self.red),
+            ("yellow", self.yellow),
+            ("green", self.green),
+        ];
+        let found = colours
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(word));
+        found.map(|&(_, score)| score)
+    }
+
+    /// Parses a score, which may be a colour.
+    pub(crate) fn score(&self, word: &str) -> Score {
+        self.colour(word).unwrap_or_else(|| parse_score(word))
+    }
+
+    fn new(strategy: &str, option: impl Fn(&'static str) -> Score) -> Self {
+        let fixed = |red, yellow| Self {
+            enabled: true,
+            red,
+            yellow,
+            ..Self::default()
+        };
+        let configured = |base| Self {
+            enabled: true,
+            base,
+            red: option("node-health-red"),
+            yellow: option("node-health-yellow"),
+            green: option("node-health-green"),
+        };
+        match strategy.to_ascii_lowercase().as_str() {
+            "migrate-on-red" => fixed(-INFINITY, 0),
+            "only-green" => fixed(-INFINITY, -INFINITY),
+            "progressive" => configured(option("node-health-base")),
+            "custom" => configured(0),
+            _ => Self::default(),
+        }
+    }
+}
+
 /// The options used by the scheduler.
 #[expect(
     clippy::struct_excessive_bools,
@@ -46,9 +101,7 @@ pub(crate) enum PlacementStrategy {
 )]
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Config {
-    /// All options that are set, by name.
-    pub(crate) values: Values,
-    /// `no-quorum-policy`.
+    pub(crate) cluster_name: Option<Text>,
     pub(crate) quorum_policy: NoQuorumPolicy,
     /// True if this partition has quorum.
     pub(crate) have_quorum: bool,
@@ -59,9 +112,9 @@ pub(crate) struct Config {
     /// `enable-startup-probes`: true if resources are probed before they start.
     pub(crate) startup_probes: bool,
     /// `stonith-enabled`: true if fencing is enabled.
-    pub(crate) stonith: bool,
+    pub(crate) fencing: bool,
     /// `stonith-action`: how nodes are fenced, normally `reboot` or `off`.
-    pub(crate) stonith_action: String,
+    pub(crate) fence_method: String,
     /// `startup-fencing`: true if nodes that have never been seen are fenced.
     pub(crate) startup_fencing: bool,
     /// `concurrent-fencing`: true if several nodes may be fenced at once.
@@ -71,7 +124,7 @@ pub(crate) struct Config {
     /// `node-pending-timeout`: how long a member may take to start its controller before it is
     /// fenced, in seconds; 0 means forever.
     pub(crate) node_pending_timeout: i64,
-    /// `stop-all-resources`.
+    /// `stop-all-resources`: true if no managed resource may run.
     pub(crate) stop_all: bool,
     /// `stop-orphan-resources`: true if resources that are no longer configured are stopped.
     pub(crate) stop_orphans: bool,
@@ -80,66 +133,59 @@ pub(crate) struct Config {
     /// `shutdown-lock`: true if resources wait for a node that was shut down cleanly.
     pub(crate) shutdown_lock: bool,
     /// `shutdown-lock-limit`: how long they wait, in seconds; 0 means forever.
-    pub(crate) shutdown_lock_limit: i64,
+    shutdown_lock_limit: i64,
     /// `have-watchdog`: true if nodes can fence themselves with a watchdog.
     pub(crate) have_watchdog: bool,
     /// True if the names of fail counts don't include the operation, as before Pacemaker 1.1.17. A
     /// document without a feature set counts as that old.
     pub(crate) counts_by_resource: bool,
-    /// `placement-strategy`.
     pub(crate) strategy: PlacementStrategy,
-    /// `node-health-strategy`.
-    pub(crate) health: String,
-    /// `node-health-base`: the initial health score with the strategy `progressive`.
-    pub(crate) health_base: Score,
-    /// The score of a health attribute with the value `red`.
-    pub(crate) health_red: Score,
-    /// The score of a health attribute with the value `yellow`.
-    pub(crate) health_yellow: Score,
-    /// The score of a health attribute with the value `green`.
-    pub(crate) health_green: Score,
+    pub(crate) health: Health,
+    /// The scores of the colours as they are configured, whatever the strategy is.
+    pub(crate) configured_health: Health,
 }
 
 impl Config {
-    pub(crate) fn read(cib: &Cib, rules: Release, now: i64) -> Self {
+    pub(crate) fn read(cib: &Cib, release: Release, now: i64) -> Self {
         let context = RuleContext {
-            rules,
+            release,
             now,
             ..RuleContext::default()
         };
         let mut values = Values::new();
         context.merge(&mut values, &cib.crm_config, Some("cib-bootstrap-options"));
         let get = |name: &str| {
+            // Old configurations spell the names with underscores.
             let value = |name: &str| {
                 values
                     .get(name)
                     .or_else(|| values.get(&*name.replace('-', "_")))
             };
-            let new_name = new_name(name).filter(|_| rules.renames_options());
+            let new_name = new_name(name).filter(|_| release.renames_options());
             new_name
                 .and_then(value)
                 .or_else(|| value(name))
-                .map(|v| &**v)
+                .map(|value| &**value)
         };
         let setting = |name| Setting::new(name, get(name));
         let flag = |name| setting(name).is_on();
         let seconds = |name| setting(name).time().as_secs().cast_signed();
-        let stonith = flag("stonith-enabled");
-        let mut config = Self {
-            quorum_policy: quorum_policy(get("no-quorum-policy"), rules, stonith, cib),
+        let fencing = flag("stonith-enabled");
+        Self {
+            quorum_policy: quorum_policy(get("no-quorum-policy"), release, fencing, cib),
             have_quorum: is_true(cib.attrs.get("have-quorum")),
             symmetric: flag("symmetric-cluster"),
             maintenance: flag("maintenance-mode"),
             startup_probes: flag("enable-startup-probes"),
-            stonith,
-            stonith_action: match setting("stonith-action").text() {
+            fencing,
+            fence_method: match setting("stonith-action").text() {
                 "poweroff" => "off".to_string(),
                 action => action.to_string(),
             },
             startup_fencing: flag("startup-fencing"),
             concurrent_fencing: get("concurrent-fencing")
                 .and_then(parse_bool)
-                .unwrap_or(rules.fences_concurrently()),
+                .unwrap_or(release.fences_concurrently()),
             fence_remote_without_quorum: flag("fence-remote-without-quorum"),
             node_pending_timeout: seconds("node-pending-timeout"),
             stop_all: flag("stop-all-resources"),
@@ -156,32 +202,45 @@ impl Config {
                 Some("balanced") => PlacementStrategy::Balanced,
                 _ => PlacementStrategy::Default,
             },
-            health: setting("node-health-strategy").text().to_string(),
-            health_base: setting("node-health-base").score(),
-            health_red: setting("node-health-red").score(),
-            health_yellow: setting("node-health-yellow").score(),
-            health_green: setting("node-health-green").score(),
-            values: Values::new(),
-        };
-        config.values = values;
-        config
+            health: Health::new(setting("node-health-strategy").text(), |name| {
+                setting(name).score()
+            }),
+            configured_health: Health::new("custom", |name| setting(name).score()),
+            cluster_name: values.get("cluster-name").cloned(),
+        }
+    }
+
+    /// Returns true if a shutdown lock that began at `since` has passed `shutdown-lock-limit`. Both
+    /// times are in seconds since the Unix epoch.
+    pub(crate) fn has_lock_expired(&self, since: i64, now: i64) -> bool {
+        self.shutdown_lock_limit > 0 && now > since.saturating_add(self.shutdown_lock_limit)
+    }
+
+    /// Returns true if resources keep their roles, but take no higher role, for lack of quorum.
+    pub(crate) fn is_frozen(&self) -> bool {
+        !self.have_quorum && self.quorum_policy == NoQuorumPolicy::Freeze
     }
 }
 
-fn quorum_policy(value: Option<&str>, rules: Release, stonith: bool, cib: &Cib) -> NoQuorumPolicy {
+fn quorum_policy(
+    value: Option<&str>,
+    release: Release,
+    fencing: bool,
+    cib: &Cib,
+) -> NoQuorumPolicy {
     match value.map(str::to_ascii_lowercase).as_deref() {
         Some("ignore") => NoQuorumPolicy::Ignore,
         Some("freeze") => NoQuorumPolicy::Freeze,
         Some("demote") => NoQuorumPolicy::Demote,
         Some(fence)
-            if stonith && (fence == "suicide" || fence == "fence" && rules.renames_options()) =>
+            if fencing && (fence == "suicide" || fence == "fence" && release.renames_options()) =>
         {
             // A partition that has never had quorum is only starting up, so it doesn't fence
             // itself.
-            let had =
+            let had_quorum =
                 is_true(cib.attrs.get("have-quorum")) || is_true(cib.attrs.get("no-quorum-panic"));
-            if had {
-                NoQuorumPolicy::Suicide
+            if had_quorum {
+                NoQuorumPolicy::Fence
             } else {
                 NoQuorumPolicy::Stop
             }

@@ -9,13 +9,15 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt;
 
-use super::pattern::{compile, perl_escape};
-use crate::arena::RscId;
+use crate::arena::ResourceId;
 use crate::cib::value::{parse_bool, parse_score};
 use crate::cib::{self, Cib, Constraint, Expression, INFINITY, ResourceSet, Rule, Text};
-use crate::placement::{Options, UnsupportedFeatures};
+use crate::constraint::pattern::{compile, perl_escape};
+use crate::constraint::{Colocation, Constraints, Location, Names, Order, is_in_force};
+use crate::error::UnsupportedFeatures;
+use crate::options::Options;
 use crate::state::{
-    Colocation, Discovery, Endpoint, Kind, Location, OrderFlags, Ordering, Role, WorkingSet,
+    self, Cluster, Discovery, OrderFlags, Role, State, Status, Task, strip_instance_number,
 };
 
 /// A constraint without effect.
@@ -43,28 +45,37 @@ impl fmt::Display for IneffectiveConstraint {
 /// Returns the constraints without effect, in document order.
 ///
 /// # Errors
-/// Same as [`crate::place`].
+/// Fails if the configuration uses unsupported features, which are listed.
 pub fn ineffective_constraints(
     cib: &Cib,
     options: &Options,
 ) -> Result<Vec<IneffectiveConstraint>, UnsupportedFeatures> {
-    let mut cluster = WorkingSet::new(cib, options.rules(cib), options.time(cib), false);
-    if !cluster.unsupported.is_empty() {
-        return Err(UnsupportedFeatures {
-            features: cluster.unsupported,
-        });
-    }
+    let State {
+        mut cluster,
+        status,
+        ..
+    } = state::read(cib, options)?;
+    // A rule that takes its score from a colour isn't at fault if the strategy makes that 0.
+    cluster.config.health = cluster.config.configured_health;
+    let examiner = Examiner {
+        cluster: &cluster,
+        status: &status,
+        names: Names {
+            cluster: &cluster,
+            status: &status,
+        },
+    };
     let mut found = Vec::new();
-    for c in &cib.constraints {
+    for constraint in &cib.constraints {
         let entry = |explanation: Explanation, partial| IneffectiveConstraint {
-            constraint: Text::from(c.attrs().id()),
+            constraint: Text::from(constraint.attrs().id()),
             reason: explanation.reason,
             partial,
             transient: explanation.transient,
         };
-        if let Some(explanation) = cluster.explain_ineffective(c) {
+        if let Some(explanation) = examiner.explain_ineffective(constraint) {
             found.push(entry(explanation, false));
-        } else if let Some(mut explanation) = cluster.unknown_member(sets(c)) {
+        } else if let Some(mut explanation) = examiner.unknown_member(sets(constraint)) {
             explanation
                 .reason
                 .push_str("; the other members are not affected");
@@ -76,7 +87,6 @@ pub fn ineffective_constraints(
 
 /// Why a constraint has no effect.
 struct Explanation {
-    /// The text for the operator.
     reason: String,
     /// True if the reason may go away without a change to the configuration.
     transient: bool,
@@ -107,60 +117,58 @@ fn sets(constraint: &Constraint) -> &[ResourceSet] {
     }
 }
 
-impl WorkingSet<'_> {
+struct Examiner<'attrs> {
+    cluster: &'attrs Cluster<'attrs>,
+    status: &'attrs Status,
+    names: Names<'attrs>,
+}
+
+impl Examiner<'_> {
     /// Expands a constraint, and explains why it has no effect.
-    fn explain_ineffective(&mut self, c: &Constraint) -> Option<Explanation> {
-        if !self.is_in_force(c) {
+    fn explain_ineffective(&self, constraint: &Constraint) -> Option<Explanation> {
+        if !is_in_force(self.cluster, constraint) {
             return Some(Explanation::transient(
                 "its lifetime does not include the current time",
             ));
         }
-        let attrs = c.attrs();
+        let attrs = constraint.attrs();
         let named = ["rsc", "with-rsc", "first", "then"].into_iter();
         let mut named = named.filter_map(|name| attrs.get(name));
         if let Some(explanation) = named.find_map(|name| self.explain_unknown_name(name)) {
             return Some(explanation);
         }
-        if matches!(c, Constraint::Ticket(_)) {
-            let none = !sets(c).is_empty() && self.members(c).is_empty();
-            return none.then(|| self.unknown_member(sets(c))).flatten();
-        }
-        let (locations, orderings) = (self.locations.len(), self.orderings.len());
-        let colocations = self.colocations.len();
-        self.expand_constraint(c);
-        match c {
-            Constraint::Location(l) => {
-                let made = self.locations[locations..].iter();
-                combine_verdicts(made.map(|made| self.ineffective_location(made)))
-                    .unwrap_or_else(|| self.location_without_nodes(l))
+        let mut parts = Constraints::default();
+        parts.add(self.names, constraint);
+        match constraint {
+            Constraint::Location(element) if parts.locations.is_empty() => {
+                self.location_without_nodes(element)
             }
-            Constraint::Colocation(c) => {
-                let made = self.colocations.ids().skip(colocations);
-                combine_verdicts(
-                    made.map(|made| self.ineffective_colocation(&self.colocations[made])),
-                )
-                .unwrap_or_else(|| Some(self.colocation_without_pair(c)))
+            Constraint::Location(_) => {
+                first_if_all(&parts.locations, |part| self.ineffective_location(part))
             }
-            _ => {
-                let made = self.orderings[orderings..].iter();
-                combine_verdicts(made.map(|made| self.ineffective_ordering(made))).unwrap_or_else(
-                    || {
-                        let explanation = || {
-                            Explanation::permanent(nonsequential_sets(
-                                sets(c),
-                                "it orders fewer than two resources",
-                            ))
-                        };
-                        Some(self.unknown_member(sets(c)).unwrap_or_else(explanation))
-                    },
-                )
+            Constraint::Colocation(element) if parts.colocations.is_empty() => {
+                Some(self.colocation_without_pair(element))
+            }
+            Constraint::Colocation(_) => {
+                first_if_all(&parts.colocations, |part| self.ineffective_colocation(part))
+            }
+            Constraint::Order(element) if parts.orders.iter().all(Order::is_empty) => {
+                let reason =
+                    nonsequential_sets(&element.sets, "it orders fewer than two resources");
+                self.unknown_member(&element.sets)
+                    .or(Some(Explanation::permanent(reason)))
+            }
+            Constraint::Order(_) => {
+                first_if_all(&parts.orders, |part| self.ineffective_order(part))
+            }
+            Constraint::Ticket(element) => {
+                let is_empty = element
+                    .sets
+                    .iter()
+                    .all(|set| self.names.members(set).is_empty());
+                self.unknown_member(&element.sets).filter(|_| is_empty)
             }
         }
-    }
-
-    fn members(&self, c: &Constraint) -> Vec<RscId> {
-        let sets = sets(c).iter();
-        sets.flat_map(|set| self.set_members(set)).collect()
     }
 
     /// Finds a member of the sets that refers to no resource.
@@ -171,16 +179,16 @@ impl WorkingSet<'_> {
 
     /// Explains why a name in a constraint refers to no resource.
     fn explain_unknown_name(&self, name: &str) -> Option<Explanation> {
-        if let Some(members) = self.tagged(name) {
+        if let Some(members) = self.names.tagged(name) {
             let mut members = members.iter();
-            let known = members.any(|member| self.constraint_rsc(member).is_some());
+            let known = members.any(|member| self.names.resource(member).is_some());
             return (!known).then(|| Explanation::permanent(format!("{name} has no members")));
         }
-        if self.constraint_rsc(name).is_some() {
+        if self.names.resource(name).is_some() {
             return None;
         }
-        let plain = crate::state::strip_instance_number(name);
-        let mut resources = self.cib.resources.iter();
+        let plain = strip_instance_number(name);
+        let mut resources = self.cluster.cib.resources.iter();
         let Some(outer) = resources.find(|outer| outer.ids().contains(&plain)) else {
             return Some(Explanation::permanent(format!(
                 "no resource is called {name}"
@@ -191,24 +199,28 @@ impl WorkingSet<'_> {
             outer.attrs().id()
         );
         // The primitive's name starts to work once an instance appears in a history; see
-        // `constraint_rsc`.
+        // `Names::resource`.
         let mut transient = false;
         outer.visit_primitives(&mut |primitive| transient |= primitive.attrs.id() == plain);
         Some(Explanation { reason, transient })
     }
 
     /// Explains why a location applies to no node.
-    fn location_without_nodes(&self, l: &cib::Location) -> Option<Explanation> {
-        if let Some(explanation) = self.unknown_member(&l.sets) {
+    fn location_without_nodes(&self, location: &cib::Location) -> Option<Explanation> {
+        if let Some(explanation) = self.unknown_member(&location.sets) {
             return Some(explanation);
         }
-        if let Some(pattern) = l.attrs.get("rsc-pattern") {
+        if let Some(pattern) = location.attrs.get("rsc-pattern") {
             let regex = match compile(pattern.strip_prefix('!').unwrap_or(pattern)) {
                 Ok(regex) => regex,
                 Err(why) => return Some(Explanation::permanent(format!("{pattern} {why}"))),
             };
             let inverted = pattern.starts_with('!');
-            let mut ids = self.top.iter().map(|rsc| &self.rscs[*rsc].id);
+            let mut ids = self
+                .cluster
+                .top_level
+                .iter()
+                .map(|resource| &self.cluster[*resource].id);
             if !ids.any(|id| regex.is_match(id) != inverted) {
                 let hint = match perl_escape(pattern) {
                     Some('d') => ", where \\d is the letter d; a digit is [0-9]".to_string(),
@@ -220,13 +232,15 @@ impl WorkingSet<'_> {
                 )));
             }
         }
-        let attrs = &l.attrs;
+        let attrs = &location.attrs;
         match attrs.get("node") {
-            _ if self.node_order.is_empty() => None,
-            Some(node) if self.node_by_id_or_name(None, Some(node)).is_none() => {
+            _ if self.cluster.sorted_nodes.is_empty() => None,
+            Some(node) if self.cluster.node_by_name(node).is_none() => {
                 Some(Explanation::transient(format!("no node is called {node}")))
             }
-            _ if !l.rules.is_empty() => Some(Explanation::transient(self.failing_rules(&l.rules))),
+            _ if !location.rules.is_empty() => {
+                Some(Explanation::transient(self.failing_rules(&location.rules)))
+            }
             Some(_) => Some(Explanation::permanent("it has no score")),
             None => Some(Explanation::permanent("it names no node")),
         }
@@ -237,8 +251,8 @@ impl WorkingSet<'_> {
         let expressions = rules.iter().flat_map(Rule::all_expressions);
         let mut needed = expressions.filter_map(needed_attribute);
         let has = |name: &&str| {
-            let mut nodes = self.node_order.iter();
-            nodes.any(|node| self.nodes[*node].attr(name).is_some())
+            let mut nodes = self.cluster.sorted_nodes.iter();
+            nodes.any(|node| self.cluster[*node].attribute(name).is_some())
         };
         match needed.find(|name| !has(name)) {
             Some(name) => format!("no node satisfies its rule: none has the attribute {name}"),
@@ -250,125 +264,135 @@ impl WorkingSet<'_> {
     }
 
     /// Explains why a colocation yields no pair of resources.
-    fn colocation_without_pair(&self, c: &cib::Colocation) -> Explanation {
+    fn colocation_without_pair(&self, colocation: &cib::Colocation) -> Explanation {
         let is_tag = |name: &str| {
-            let name = c.attrs.get(name);
-            name.is_some_and(|name| self.tagged(name).is_some())
+            let name = colocation.attrs.get(name);
+            name.is_some_and(|name| self.names.tagged(name).is_some())
         };
-        let reason = match c.attrs.get("score") {
+        let reason = match colocation.attrs.get("score") {
             _ if is_tag("rsc") && is_tag("with-rsc") => "it colocates a tag with a tag",
-            None if c.sets.iter().all(|set| set.attrs.get("score").is_none()) => "it has no score",
+            None if colocation
+                .sets
+                .iter()
+                .all(|set| set.attrs.get("score").is_none()) =>
+            {
+                "it has no score"
+            }
             Some(score) if parse_score(score) == 0 => "its score is 0",
             _ => {
                 let explanation = || {
                     Explanation::permanent(nonsequential_sets(
-                        &c.sets,
+                        &colocation.sets,
                         "it colocates fewer than two resources",
                     ))
                 };
-                return self.unknown_member(&c.sets).unwrap_or_else(explanation);
+                return self
+                    .unknown_member(&colocation.sets)
+                    .unwrap_or_else(explanation);
             }
         };
         Explanation::permanent(reason)
     }
 
-    fn ineffective_location(&self, l: &Location) -> Option<Explanation> {
-        let r = &self.rscs[l.rsc];
-        if r.orphan {
+    fn ineffective_location(&self, location: &Location) -> Option<Explanation> {
+        let config = &self.cluster[location.resource];
+        if config.orphan {
             return Some(Explanation::permanent(format!(
                 "no resource is called {}",
-                r.id
+                config.id
             )));
         }
         let has_role = || {
-            let mut inside = self.primitives(l.rsc).into_iter();
-            inside.any(|primitive| self.rscs[primitive].next_role == l.role)
-                || l.role == Role::Promoted && self.has_roles(l.rsc)
+            let mut inside = self.cluster.primitives(location.resource).into_iter();
+            inside.any(|primitive| self.status[primitive].next_role == location.role)
+                || location.role == Role::Promoted && self.has_roles(location.resource)
         };
-        if l.role != Role::Unknown && !has_role() {
-            return Some(self.role_unreachable(l.rsc, l.role));
+        if location.role != Role::Unknown && !has_role() {
+            return Some(self.role_unreachable(location.resource, location.role));
         }
-        let free = l.nodes.iter().all(|(_, score)| *score == 0);
+        let free = location.nodes.iter().all(|(_, score)| *score == 0);
         // With `symmetric-cluster=false`, even a score of 0 has an effect, because it allows the
         // node.
-        let ineffective = free && l.discovery == Discovery::Always && self.config.symmetric;
+        let ineffective =
+            free && location.discovery == Discovery::Always && self.cluster.config.symmetric;
         ineffective.then(|| Explanation::permanent("its score is 0"))
     }
 
-    fn ineffective_colocation(&self, c: &Colocation) -> Option<Explanation> {
-        if c.dependent == c.primary {
-            return Some(self.same_resource(c.dependent));
+    fn ineffective_colocation(&self, colocation: &Colocation) -> Option<Explanation> {
+        if colocation.dependent == colocation.primary {
+            return Some(self.same_resource(colocation.dependent));
         }
-        let lacks_role = |role: Role, rsc: RscId| match role {
-            Role::Promoted | Role::Unpromoted => !self.has_roles(rsc),
-            Role::Stopped => !self.has_roles(rsc) && self.rscs[rsc].next_role != role,
+        let lacks_role = |role: Role, resource: ResourceId| match role {
+            Role::Promoted | Role::Unpromoted => !self.has_roles(resource),
+            Role::Stopped => !self.has_roles(resource) && self.status[resource].next_role != role,
             _ => false,
         };
-        let apart = c.score <= -INFINITY;
-        let inverted = c.score < 0 && self.rules.negative_colocations_need_other_roles();
+        let apart = colocation.score <= -INFINITY;
+        let inverted =
+            colocation.score < 0 && self.cluster.release.negative_colocations_need_other_roles();
         let counts = |role: Role| inverted || apart && role == Role::Unpromoted;
         // A mandatory colocation with a clone accepts any instance.
-        let any = c.score >= INFINITY && self.rscs[c.primary].kind == Kind::Clone;
-        let (rsc, role) = if lacks_role(c.dependent_role, c.dependent) && !counts(c.dependent_role)
+        let any = colocation.score >= INFINITY && self.cluster[colocation.primary].is_clone();
+        let (resource, role) = if lacks_role(colocation.dependent_role, colocation.dependent)
+            && !counts(colocation.dependent_role)
         {
-            (c.dependent, c.dependent_role)
-        } else if lacks_role(c.primary_role, c.primary) && !counts(c.primary_role) && !any {
-            (c.primary, c.primary_role)
+            (colocation.dependent, colocation.dependent_role)
+        } else if lacks_role(colocation.primary_role, colocation.primary)
+            && !counts(colocation.primary_role)
+            && !any
+        {
+            (colocation.primary, colocation.primary_role)
         } else {
             return None;
         };
-        let mut explanation = self.role_unreachable(rsc, role);
+        let mut explanation = self.role_unreachable(resource, role);
         // Pacemaker still lets the dependent's preferences influence the primary, whatever the
         // role.
-        let (primary, dependent) = (&self.rscs[c.primary].id, &self.rscs[c.dependent].id);
+        let (primary, dependent) = (
+            &self.cluster[colocation.primary].id,
+            &self.cluster[colocation.dependent].id,
+        );
         let more = format!("; at most, {primary} prefers the nodes that {dependent} prefers");
         explanation.reason.push_str(&more);
         Some(explanation)
     }
 
-    fn ineffective_ordering(&self, o: &Ordering) -> Option<Explanation> {
-        let (
-            Endpoint::Task {
-                rsc: first, task, ..
-            },
-            Endpoint::Task {
-                rsc: then,
-                task: next,
-                ..
-            },
-        ) = (&o.first, &o.then)
+    fn ineffective_order(&self, order: &Order) -> Option<Explanation> {
+        let Order::Pair {
+            first: (first, task),
+            then: (then, next),
+            flags,
+        } = order
         else {
             return None;
         };
         if first == then && task == next {
             return Some(self.same_resource(*first));
         }
-        if self.is_inside(*first, *then) || self.is_inside(*then, *first) {
-            let (first, then) = (&self.rscs[*first].id, &self.rscs[*then].id);
+        if self.cluster.is_inside(*first, *then) || self.cluster.is_inside(*then, *first) {
+            let (first, then) = (&self.cluster[*first].id, &self.cluster[*then].id);
             return Some(Explanation::permanent(format!(
                 "one of {first} and {then} is part of the other"
             )));
         }
-        let lacks_role =
-            |task: &str, rsc: RscId| matches!(task, "promote" | "demote") && !self.has_roles(rsc);
+        let lacks_role = |task: &Task, resource: ResourceId| {
+            matches!(task, Task::Promote | Task::Demote) && !self.has_roles(resource)
+        };
         if lacks_role(next, *then) {
             return Some(self.role_unreachable(*then, Role::Promoted));
         }
         // A resource that waits for an impossible promotion can't start, which is an effect.
-        let waits = o
-            .flags
-            .any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::ASYMMETRICAL);
+        let waits = flags.any(OrderFlags::NEEDS_RUNNABLE_FIRST | OrderFlags::ASYMMETRICAL);
         (lacks_role(task, *first) && !waits).then(|| self.role_unreachable(*first, Role::Promoted))
     }
 
     /// Returns true if instances of the resource can be promoted.
-    fn has_roles(&self, rsc: RscId) -> bool {
-        let promotable = |rsc: RscId| self.rscs[rsc].promotable;
-        self.clone_of(rsc).is_some_and(promotable) || self.rscs[rsc].kind == Kind::Bundle
+    fn has_roles(&self, resource: ResourceId) -> bool {
+        self.cluster.in_promotable(resource) || self.cluster[resource].is_bundle()
     }
 
-    fn role_unreachable(&self, rsc: RscId, role: Role) -> Explanation {
-        let (id, name) = (&self.rscs[rsc].id, role.name());
+    fn role_unreachable(&self, resource: ResourceId, role: Role) -> Explanation {
+        let (id, name) = (&self.cluster[resource].id, role.name());
         Explanation::permanent(match role {
             Role::Promoted | Role::Unpromoted => {
                 format!("{id} is not a promotable clone, so it is never {name}")
@@ -377,8 +401,8 @@ impl WorkingSet<'_> {
         })
     }
 
-    fn same_resource(&self, rsc: RscId) -> Explanation {
-        Explanation::permanent(format!("both sides are {}", self.rscs[rsc].id))
+    fn same_resource(&self, resource: ResourceId) -> Explanation {
+        Explanation::permanent(format!("both sides are {}", self.cluster[resource].id))
     }
 }
 
@@ -392,26 +416,21 @@ fn nonsequential_sets(sets: &[ResourceSet], otherwise: &'static str) -> &'static
     }
 }
 
-/// Combines the verdicts on the parts that a constraint expands to. Returns `None` if there are no
-/// parts, `Some(None)` if any part has an effect, and otherwise the first explanation.
-#[expect(clippy::option_option, reason = "no parts, or parts that count")]
-fn combine_verdicts(
-    parts: impl Iterator<Item = Option<Explanation>>,
-) -> Option<Option<Explanation>> {
-    let mut first = None;
-    for part in parts {
-        let Some(explanation) = part else {
-            return Some(None);
-        };
-        first.get_or_insert(explanation);
-    }
-    first.map(Some)
+/// Returns the explanation for the first part of a constraint, if no part has an effect.
+fn first_if_all<Part>(
+    parts: &[Part],
+    explain: impl Fn(&Part) -> Option<Explanation>,
+) -> Option<Explanation> {
+    let explanations: Option<Vec<_>> = parts.iter().map(explain).collect();
+    explanations?.into_iter().next()
 }
 
 /// Returns the attribute that a node needs to pass an expression.
 fn needed_attribute(expression: &Expression) -> Option<&str> {
     match expression {
-        Expression::Attribute(e) if e.get("operation") != Some("not_defined") => e.get("attribute"),
+        Expression::Attribute(attrs) if attrs.get("operation") != Some("not_defined") => {
+            attrs.get("attribute")
+        }
         _ => None,
     }
 }
