@@ -56,12 +56,12 @@ pub fn parse_duration(text: &str, strictness: Strictness) -> Option<Duration> {
 
 /// Parses true/on/yes/y/1 and false/off/no/n/0, ignoring case; returns `None` for anything else.
 #[must_use]
-pub fn parse_bool(s: &str) -> Option<bool> {
+pub fn parse_bool(text: &str) -> Option<bool> {
     const TRUE: [&str; 5] = ["true", "on", "yes", "y", "1"];
     const FALSE: [&str; 5] = ["false", "off", "no", "n", "0"];
-    if TRUE.iter().any(|t| t.eq_ignore_ascii_case(s)) {
+    if TRUE.iter().any(|t| t.eq_ignore_ascii_case(text)) {
         Some(true)
-    } else if FALSE.iter().any(|t| t.eq_ignore_ascii_case(s)) {
+    } else if FALSE.iter().any(|t| t.eq_ignore_ascii_case(text)) {
         Some(false)
     } else {
         None
@@ -70,20 +70,20 @@ pub fn parse_bool(s: &str) -> Option<bool> {
 
 /// Returns true if there is a value and it means true.
 #[doc(hidden)]
-pub fn is_true(s: Option<&str>) -> bool {
-    s.and_then(parse_bool).unwrap_or(false)
+pub fn is_true(text: Option<&str>) -> bool {
+    text.and_then(parse_bool).unwrap_or(false)
 }
 
 /// Parses a score: a number, or `INFINITY` with or without a sign; anything else is 0. Names of
 /// health scores must be resolved first.
 #[must_use]
-pub fn parse_score(s: &str) -> Score {
-    match s {
+pub fn parse_score(text: &str) -> Score {
+    match text {
         "INFINITY" | "+INFINITY" => INFINITY,
         "-INFINITY" => -INFINITY,
         _ => {
-            let n = leading_integer(s);
-            Score::try_from(n.clamp(-i64::from(INFINITY), i64::from(INFINITY))).unwrap_or(0)
+            let number = leading_integer(text);
+            Score::try_from(number.clamp(-i64::from(INFINITY), i64::from(INFINITY))).unwrap_or(0)
         }
     }
 }
@@ -91,31 +91,31 @@ pub fn parse_score(s: &str) -> Score {
 /// Returns true for a whole number or `INFINITY`, with or without a sign: a text that
 /// [`parse_score`] reads completely.
 #[must_use]
-pub fn is_score(s: &str) -> bool {
-    let digits = s.strip_prefix(['+', '-']).unwrap_or(s);
+pub fn is_score(text: &str) -> bool {
+    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
     digits == "INFINITY" || !digits.is_empty() && digits.bytes().all(|b| b.is_ascii_digit())
 }
 
 /// Returns the number at the start of a text, or 0 if there is none; saturates.
 #[doc(hidden)]
-pub fn leading_integer(s: &str) -> i64 {
-    let s = s.trim_start();
-    let (negative, digits) = match s.as_bytes().first() {
-        Some(b'-') => (true, &s[1..]),
-        Some(b'+') => (false, &s[1..]),
-        _ => (false, s),
+pub fn leading_integer(text: &str) -> i64 {
+    let text = text.trim_start();
+    let (negative, digits) = match text.as_bytes().first() {
+        Some(b'-') => (true, &text[1..]),
+        Some(b'+') => (false, &text[1..]),
+        _ => (false, text),
     };
     let mut n: i64 = 0;
-    for b in digits.bytes().take_while(u8::is_ascii_digit) {
-        n = n.saturating_mul(10).saturating_add(i64::from(b - b'0'));
+    for digit in digits.bytes().take_while(u8::is_ascii_digit) {
+        n = n.saturating_mul(10).saturating_add(i64::from(digit - b'0'));
     }
     if negative { -n } else { n }
 }
 
 /// Parses a version such as `3.16.1` or `2.1.5-a3f44794f94`; missing parts are 0.
 #[doc(hidden)]
-pub fn version(s: &str) -> [u32; 3] {
-    let mut parts = s.split('.').map(|part| {
+pub fn version(text: &str) -> [u32; 3] {
+    let mut parts = text.split('.').map(|part| {
         let digits = part.bytes().take_while(u8::is_ascii_digit).count();
         part[..digits].parse().unwrap_or(0)
     });
@@ -125,18 +125,18 @@ pub fn version(s: &str) -> [u32; 3] {
 /// Parses a duration with a unit (default seconds) or in ISO 8601 format, and returns milliseconds;
 /// `None` if it is neither.
 #[doc(hidden)]
-pub fn parse_ms(s: &str) -> Option<i64> {
-    let s = s.trim();
-    if s.starts_with('P') {
-        return iso_ms(s);
+pub fn parse_ms(text: &str) -> Option<i64> {
+    let text = text.trim();
+    if text.starts_with('P') {
+        return iso_ms(text);
     }
-    if !s.starts_with(|c: char| c.is_ascii_digit()) {
+    if !text.starts_with(|c: char| c.is_ascii_digit()) {
         return None;
     }
-    let n = leading_integer(s);
+    let field = leading_integer(text);
     // Skip the fraction.
     let number = |b: &u8| b.is_ascii_digit() || *b == b'.';
-    let unit = s[s.bytes().take_while(number).count()..].trim_start();
+    let unit = text[text.bytes().take_while(number).count()..].trim_start();
     let is = |name: &str| {
         let head = unit.get(..name.len());
         head.is_some_and(|u| u.eq_ignore_ascii_case(name))
@@ -155,13 +155,13 @@ pub fn parse_ms(s: &str) -> Option<i64> {
     } else {
         return None;
     };
-    Some(n.saturating_mul(times) / by)
+    Some(field.saturating_mul(times) / by)
 }
 
 /// Returns an interval in milliseconds, or 0 if it is missing or invalid.
 #[doc(hidden)]
-pub fn interval_ms(s: Option<&str>) -> u32 {
-    let ms = s.and_then(parse_ms).unwrap_or(0);
+pub fn interval_ms(text: Option<&str>) -> u32 {
+    let ms = text.and_then(parse_ms).unwrap_or(0);
     u32::try_from(ms.max(0)).unwrap_or(u32::MAX)
 }
 
@@ -178,31 +178,31 @@ pub struct Period {
 impl Period {
     /// Reads the attributes `years` to `seconds` of a `duration` element.
     #[doc(hidden)]
-    pub fn from_attrs(e: &Attrs) -> Self {
-        let n = |name: &str| e.get(name).map_or(0, leading_integer);
+    pub fn from_attrs(attrs: &Attrs) -> Self {
+        let number = |name: &str| attrs.get(name).map_or(0, leading_integer);
         let sum = |a: i64, b: i64| a.saturating_add(b);
         Self {
-            months: sum(n("years").saturating_mul(12), n("months")),
+            months: sum(number("years").saturating_mul(12), number("months")),
             seconds: sum(
                 sum(
-                    n("weeks").saturating_mul(604_800),
-                    n("days").saturating_mul(86_400),
+                    number("weeks").saturating_mul(604_800),
+                    number("days").saturating_mul(86_400),
                 ),
                 sum(
                     sum(
-                        n("hours").saturating_mul(3600),
-                        n("minutes").saturating_mul(60),
+                        number("hours").saturating_mul(3600),
+                        number("minutes").saturating_mul(60),
                     ),
-                    n("seconds"),
+                    number("seconds"),
                 ),
             ),
         }
     }
 
     /// Parses `P1DT2H3M`, `P2W` …; hours and seconds are also accepted without `T`.
-    fn parse(s: &str) -> Option<Self> {
-        let mut rest = s.strip_prefix('P')?;
-        let mut d = Self::default();
+    fn parse(text: &str) -> Option<Self> {
+        let mut rest = text.strip_prefix('P')?;
+        let mut period = Self::default();
         let mut time = false;
         let mut any = false;
         while !rest.is_empty() {
@@ -216,31 +216,31 @@ impl Period {
             if digits == 0 {
                 return None;
             }
-            let n = leading_integer(&rest[..digits]);
-            let seconds = |by: i64| n.saturating_mul(by);
+            let number = leading_integer(&rest[..digits]);
+            let seconds = |by: i64| number.saturating_mul(by);
             match (unit, time) {
-                (b'Y', false) => d.months = d.months.saturating_add(seconds(12)),
-                (b'M', false) => d.months = d.months.saturating_add(n),
-                (b'W', false) => d.seconds = d.seconds.saturating_add(seconds(604_800)),
-                (b'D', false) => d.seconds = d.seconds.saturating_add(seconds(86_400)),
-                (b'H', _) => d.seconds = d.seconds.saturating_add(seconds(3600)),
-                (b'M', true) => d.seconds = d.seconds.saturating_add(seconds(60)),
-                (b'S', _) => d.seconds = d.seconds.saturating_add(n),
+                (b'Y', false) => period.months = period.months.saturating_add(seconds(12)),
+                (b'M', false) => period.months = period.months.saturating_add(number),
+                (b'W', false) => period.seconds = period.seconds.saturating_add(seconds(604_800)),
+                (b'D', false) => period.seconds = period.seconds.saturating_add(seconds(86_400)),
+                (b'H', _) => period.seconds = period.seconds.saturating_add(seconds(3600)),
+                (b'M', true) => period.seconds = period.seconds.saturating_add(seconds(60)),
+                (b'S', _) => period.seconds = period.seconds.saturating_add(number),
                 _ => return None,
             }
             any = true;
             rest = &rest[digits + 1..];
         }
-        any.then_some(d)
+        any.then_some(period)
     }
 }
 
 /// Parses a duration to milliseconds; a month counts as 30 days, as there is no date to add it to.
-fn iso_ms(s: &str) -> Option<i64> {
-    let d = Period::parse(s)?;
-    let seconds = d
+fn iso_ms(text: &str) -> Option<i64> {
+    let period = Period::parse(text)?;
+    let seconds = period
         .seconds
-        .saturating_add(d.months.saturating_mul(30 * 86_400));
+        .saturating_add(period.months.saturating_mul(30 * 86_400));
     Some(seconds.saturating_mul(1000))
 }
 

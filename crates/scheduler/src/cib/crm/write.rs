@@ -294,8 +294,8 @@ fn described(attrs: &Attrs) -> String {
         .unwrap_or_default()
 }
 
-fn primitive(kind: &str, it: &Primitive, named: &[String]) -> Option<String> {
-    let get = |name| it.attrs.get(name);
+fn primitive(kind: &str, primitive: &Primitive, named: &[String]) -> Option<String> {
+    let get = |name| primitive.attrs.get(name);
     let agent = match (get("template"), get("class"), get("provider"), get("type")) {
         (Some(template), ..) => format!("@{template}"),
         (None, Some("ocf"), Some("heartbeat"), Some(kind)) => kind.to_owned(),
@@ -303,53 +303,57 @@ fn primitive(kind: &str, it: &Primitive, named: &[String]) -> Option<String> {
         (None, Some(class), None, Some(kind)) => format!("{class}:{kind}"),
         _ => return None,
     };
-    let mut text = format!("{kind} {} {agent}{}", it.attrs.id(), described(&it.attrs));
-    text += &write_sets("params", &it.params, named)?;
-    text += &write_sets("meta", &it.meta, named)?;
-    text += &write_sets("utilization", &it.utilization, named)?;
-    if !it.operations_attrs.is_empty() {
-        let pairs = format_pairs(&it.operations_attrs, &[]).replace(' ', " $");
+    let mut text = format!(
+        "{kind} {} {agent}{}",
+        primitive.attrs.id(),
+        described(&primitive.attrs)
+    );
+    text += &write_sets("params", &primitive.params, named)?;
+    text += &write_sets("meta", &primitive.meta, named)?;
+    text += &write_sets("utilization", &primitive.utilization, named)?;
+    if !primitive.operations_attrs.is_empty() {
+        let pairs = format_pairs(&primitive.operations_attrs, &[]).replace(' ', " $");
         let _ = write!(text, " \\\n\toperations{pairs}");
     }
     // With an `id-ref`, the model holds a copy of the referenced operations, which must not be
     // written again.
-    if it.operations_attrs.get("id-ref").is_none() {
-        for operation in &it.operations {
+    if primitive.operations_attrs.get("id-ref").is_none() {
+        for operation in &primitive.operations {
             text += &write_operation(operation, named)?;
         }
     }
     Some(text)
 }
 
-fn group(it: &Group, named: &[String]) -> Option<String> {
-    let members = it
+fn group(group: &Group, named: &[String]) -> Option<String> {
+    let members = group
         .members
         .iter()
         .map(|member| format!(" {}", member.attrs.id()));
     let mut text = format!(
         "group {}{}",
-        it.attrs.id(),
+        group.attrs.id(),
         members.collect::<Vec<_>>().concat()
     );
-    text += &described(&it.attrs);
-    text += &write_sets("params", &it.params, named)?;
-    Some(text + &write_sets("meta", &it.meta, named)?)
+    text += &described(&group.attrs);
+    text += &write_sets("params", &group.params, named)?;
+    Some(text + &write_sets("meta", &group.meta, named)?)
 }
 
-fn clone(it: &Clone, named: &[String]) -> Option<String> {
-    let kind = if it.master { "ms" } else { "clone" };
-    let mut text = format!("{kind} {} {}", it.attrs.id(), it.child.attrs().id());
-    text += &described(&it.attrs);
-    text += &write_sets("params", &it.params, named)?;
-    Some(text + &write_sets("meta", &it.meta, named)?)
+fn clone(clone: &Clone, named: &[String]) -> Option<String> {
+    let kind = if clone.master { "ms" } else { "clone" };
+    let mut text = format!("{kind} {} {}", clone.attrs.id(), clone.child.attrs().id());
+    text += &described(&clone.attrs);
+    text += &write_sets("params", &clone.params, named)?;
+    Some(text + &write_sets("meta", &clone.meta, named)?)
 }
 
-fn bundle(it: &Bundle, named: &[String]) -> Option<String> {
-    let mut text = format!("bundle {}", it.attrs.id());
+fn bundle(bundle: &Bundle, named: &[String]) -> Option<String> {
+    let mut text = format!("bundle {}", bundle.attrs.id());
     let parts = [
-        Some(&it.container),
-        it.network.as_ref(),
-        it.storage.as_ref(),
+        Some(&bundle.container),
+        bundle.network.as_ref(),
+        bundle.storage.as_ref(),
     ];
     for part in parts.into_iter().flatten() {
         let _ = write!(
@@ -362,8 +366,8 @@ fn bundle(it: &Bundle, named: &[String]) -> Option<String> {
             let _ = write!(text, " {}{}", child.name, format_pairs(&child.attrs, &[]));
         }
     }
-    text += &write_sets("meta", &it.meta, named)?;
-    if let Some(inner) = &it.primitive {
+    text += &write_sets("meta", &bundle.meta, named)?;
+    if let Some(inner) = &bundle.primitive {
         let _ = write!(text, " \\\n\tprimitive {}", inner.attrs.id());
     }
     Some(text)

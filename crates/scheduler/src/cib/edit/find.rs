@@ -59,13 +59,13 @@ fn within<'a>(resource: &'a mut Resource, id: &str) -> Option<ResourceMut<'a>> {
     }
     match resource {
         Resource::Primitive(_) => None,
-        Resource::Group(g) => {
-            let member = g.members.iter_mut().find(|p| p.attrs.id() == id);
+        Resource::Group(group) => {
+            let member = group.members.iter_mut().find(|p| p.attrs.id() == id);
             member.map(ResourceMut::Primitive)
         }
         Resource::Clone(c) => within(&mut c.child, id),
-        Resource::Bundle(b) => {
-            let inner = b.primitive.as_mut().filter(|p| p.attrs.id() == id);
+        Resource::Bundle(bundle) => {
+            let inner = bundle.primitive.as_mut().filter(|p| p.attrs.id() == id);
             inner.map(ResourceMut::Primitive)
         }
     }

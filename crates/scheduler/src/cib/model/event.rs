@@ -207,13 +207,13 @@ impl Cib {
     /// monitor.
     fn monitor_interval_ms(&self, resource: &str) -> Result<u32, EventError> {
         let mut found: Option<&Primitive> = None;
-        for r in &self.resources {
+        for top in &self.resources {
             let mut show = |p| {
                 if is_named(p, resource) {
                     found = Some(p);
                 }
             };
-            r.visit_primitives(&mut show);
+            top.visit_primitives(&mut show);
         }
         let Some(primitive) = found else {
             return Err(EventError::UnknownResource(resource.to_string()));
@@ -319,14 +319,14 @@ fn belongs_to(history: &str, resource: &str) -> bool {
     history == resource || base_name(history) == resource
 }
 
-fn is_named(p: &Primitive, resource: &str) -> bool {
-    p.attrs.id() == resource || p.attrs.id() == base_name(resource)
+fn is_named(primitive: &Primitive, resource: &str) -> bool {
+    primitive.attrs.id() == resource || primitive.attrs.id() == base_name(resource)
 }
 
 /// Returns true if the resource is running after its newest operation; a failed monitor does not
 /// mean that it has stopped.
-fn is_running(r: &HistoryResource) -> bool {
-    let newest = r.ops.iter().max_by_key(|op| op.call_id);
+fn is_running(history: &HistoryResource) -> bool {
+    let newest = history.ops.iter().max_by_key(|op| op.call_id);
     newest.is_some_and(|op| match &*op.operation {
         "stop" => false,
         // The OCF exit codes are 0 for running, 7 for not running, and 8 for running promoted.

@@ -179,17 +179,17 @@ impl<'a> EntryReader<'a> {
 }
 
 /// Sets a numeric field. Returns true if the field is numeric.
-fn set_number(entry: &mut HistoryEntry, field: Field, v: &str) -> bool {
-    let count = || u32::try_from(leading_integer(v)).ok();
+fn set_number(entry: &mut HistoryEntry, field: Field, text: &str) -> bool {
+    let count = || u32::try_from(leading_integer(text)).ok();
     match field {
         Field::Interval => {
             entry.interval_ms =
-                u32::try_from(leading_integer(v)).unwrap_or_else(|_| interval_ms(Some(v)));
+                u32::try_from(leading_integer(text)).unwrap_or_else(|_| interval_ms(Some(text)));
         }
-        Field::CallId => entry.call_id = parse_i32(v),
-        Field::Rc => entry.rc = parse_i32(v),
-        Field::Status => entry.status = parse_i32(v),
-        Field::LastRcChange => entry.last_rc_change = Some(leading_integer(v)),
+        Field::CallId => entry.call_id = parse_i32(text),
+        Field::Rc => entry.rc = parse_i32(text),
+        Field::Status => entry.status = parse_i32(text),
+        Field::LastRcChange => entry.last_rc_change = Some(leading_integer(text)),
         Field::ExecTime => entry.exec_time = count(),
         Field::QueueTime => entry.queue_time = count(),
         _ => return false,
@@ -249,6 +249,6 @@ fn is_implied(entry: &HistoryEntry, magic: &str) -> bool {
 }
 
 /// Parses an `i32`; a number that is out of range becomes −1.
-fn parse_i32(v: &str) -> i32 {
-    i32::try_from(leading_integer(v)).unwrap_or(-1)
+fn parse_i32(text: &str) -> i32 {
+    i32::try_from(leading_integer(text)).unwrap_or(-1)
 }

@@ -197,29 +197,29 @@ impl Ids {
         let owner = resource.attrs().id().to_string();
         match resource {
             Resource::Primitive(p) => self.primitive(p),
-            Resource::Group(g) => {
-                self.sets(&mut g.meta, &owner, "-meta");
-                self.sets(&mut g.params, &owner, "-params");
-                g.members.iter_mut().for_each(|p| self.primitive(p));
+            Resource::Group(group) => {
+                self.sets(&mut group.meta, &owner, "-meta");
+                self.sets(&mut group.params, &owner, "-params");
+                group.members.iter_mut().for_each(|p| self.primitive(p));
             }
-            Resource::Clone(c) => {
-                self.sets(&mut c.meta, &owner, "-meta");
-                self.sets(&mut c.params, &owner, "-params");
-                self.resource(&mut c.child);
+            Resource::Clone(inner) => {
+                self.sets(&mut inner.meta, &owner, "-meta");
+                self.sets(&mut inner.params, &owner, "-params");
+                self.resource(&mut inner.child);
             }
-            Resource::Bundle(b) => {
-                self.sets(&mut b.meta, &owner, "-meta");
-                b.primitive.iter_mut().for_each(|p| self.primitive(p));
+            Resource::Bundle(bundle) => {
+                self.sets(&mut bundle.meta, &owner, "-meta");
+                bundle.primitive.iter_mut().for_each(|p| self.primitive(p));
             }
         }
     }
 
-    fn primitive(&mut self, p: &mut Primitive) {
-        let owner = p.attrs.id().to_string();
-        self.sets(&mut p.meta, &owner, "-meta");
-        self.sets(&mut p.params, &owner, "-params");
-        self.sets(&mut p.utilization, &owner, "-utilization");
-        for op in &mut p.operations {
+    fn primitive(&mut self, primitive: &mut Primitive) {
+        let owner = primitive.attrs.id().to_string();
+        self.sets(&mut primitive.meta, &owner, "-meta");
+        self.sets(&mut primitive.params, &owner, "-params");
+        self.sets(&mut primitive.utilization, &owner, "-utilization");
+        for op in &mut primitive.operations {
             self.operation(op, &owner);
         }
     }

@@ -31,25 +31,33 @@ const NAMES: [&str; 7] = [
 /// # Errors
 ///
 /// Fails at the first outdated part, and names it.
-pub(super) fn reject(file: &str, e: &Element) -> Result<(), Diagnostic> {
-    if let Some(what) = outdated(e) {
+pub(super) fn reject(file: &str, element: &Element) -> Result<(), Diagnostic> {
+    if let Some(what) = outdated(element) {
         let message = format!("schema 4.0 doesn't allow {what}");
-        return Err(Diagnostic::error(file, e.attrs.place, "outdated", message));
+        return Err(Diagnostic::error(
+            file,
+            element.attrs.place,
+            "outdated",
+            message,
+        ));
     }
-    e.children.iter().try_for_each(|child| reject(file, child))
+    element
+        .children
+        .iter()
+        .try_for_each(|child| reject(file, child))
 }
 
-fn outdated(e: &Element) -> Option<String> {
-    let value = |name: &str| e.attrs.get(name);
+fn outdated(element: &Element) -> Option<String> {
+    let value = |name: &str| element.attrs.get(name);
     let removed = ATTRIBUTES
         .iter()
-        .find(|(of, name)| *of == &*e.name && value(name).is_some());
+        .find(|(of, name)| *of == &*element.name && value(name).is_some());
     if let Some((_, name)) = removed {
-        return Some(format!("`{name}` in <{}>", e.name));
+        return Some(format!("`{name}` in <{}>", element.name));
     }
-    match &*e.name {
-        "master" | "lifetime" | "rkt" => Some(format!("<{}>", e.name)),
-        "rsc_location" if e.named("rule").count() > 1 => {
+    match &*element.name {
+        "master" | "lifetime" | "rkt" => Some(format!("<{}>", element.name)),
+        "rsc_location" if element.named("rule").count() > 1 => {
             Some("several rules in one <rsc_location>".to_string())
         }
         "node" if value("type") == Some("ping") => Some("nodes of the type `ping`".to_string()),
@@ -61,14 +69,14 @@ fn outdated(e: &Element) -> Option<String> {
             let index = value("index").filter(|index| index.parse::<u32>().is_ok_and(|n| n > 9));
             index.map(|index| format!("the index {index} of a <fencing-level>"))
         }
-        "nvpair" => outdated_pair(e),
+        "nvpair" => outdated_pair(element),
         _ => None,
     }
 }
 
-fn outdated_pair(e: &Element) -> Option<String> {
-    let (name, value) = (e.attrs.get("name"), e.attrs.get("value"));
-    if e.attrs.get("id-ref").is_some() {
+fn outdated_pair(element: &Element) -> Option<String> {
+    let (name, value) = (element.attrs.get("name"), element.attrs.get("value"));
+    if element.attrs.get("id-ref").is_some() {
         return name.map(|_| "an <nvpair> with both `id-ref` and `name`".to_string());
     }
     let name = name?;

@@ -103,12 +103,21 @@ impl<'a> ModelReader<'a> {
         }
     }
 
-    fn error(&self, e: &Element, code: &'static str, message: impl Into<String>) -> Diagnostic {
-        Diagnostic::error(self.file, e.attrs.place, code, message)
+    fn error(
+        &self,
+        element: &Element,
+        code: &'static str,
+        message: impl Into<String>,
+    ) -> Diagnostic {
+        Diagnostic::error(self.file, element.attrs.place, code, message)
     }
 
-    fn unknown(&mut self, within: &Element, e: &Element) {
-        self.keep_unknown(Unknown::within(&within.name, within.attrs.id(), e.clone()));
+    fn unknown(&mut self, within: &Element, element: &Element) {
+        self.keep_unknown(Unknown::within(
+            &within.name,
+            within.attrs.id(),
+            element.clone(),
+        ));
     }
 
     /// Preserves an unknown element, and warns about it once.
@@ -132,41 +141,44 @@ impl<'a> ModelReader<'a> {
     }
 
     /// Reads an element that only has attributes.
-    fn leaf(&mut self, e: &Element) -> Attrs {
-        e.children.iter().for_each(|child| self.unknown(e, child));
-        e.attrs.clone()
+    fn leaf(&mut self, element: &Element) -> Attrs {
+        element
+            .children
+            .iter()
+            .for_each(|child| self.unknown(element, child));
+        element.attrs.clone()
     }
 
-    /// Returns the ids of the `name` elements within `e`.
-    fn refs(&mut self, e: &Element, name: &str) -> Vec<Text> {
+    /// Returns the ids of the `name` elements within `element`.
+    fn refs(&mut self, element: &Element, name: &str) -> Vec<Text> {
         let mut ids = Vec::new();
-        for child in &e.children {
+        for child in &element.children {
             match child.attrs.text("id") {
                 Some(id) if *child.name == *name => {
                     ids.push(Text::clone(id));
                     self.leaf(child);
                 }
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         ids
     }
 
     /// Checks that an element has a non-empty id.
-    fn need_id(&self, e: &Element) -> Result<(), Diagnostic> {
-        if e.attrs.id().is_empty() {
-            return Err(self.error(e, "no-id", format!("<{}> has no id", e.name)));
+    fn need_id(&self, element: &Element) -> Result<(), Diagnostic> {
+        if element.attrs.id().is_empty() {
+            return Err(self.error(element, "no-id", format!("<{}> has no id", element.name)));
         }
         Ok(())
     }
 
     /// Returns the element that `id-ref` refers to, or the element itself.
-    fn resolve_id_ref(&mut self, e: &'a Element) -> Result<&'a Element, Diagnostic> {
-        let mut at = e;
+    fn resolve_id_ref(&mut self, element: &'a Element) -> Result<&'a Element, Diagnostic> {
+        let mut at = element;
         for _ in 0..NESTING_MAX {
             let Some(id) = at.attrs.get("id-ref") else {
-                if at.attrs.place != e.attrs.place {
-                    self.leaf(e);
+                if at.attrs.place != element.attrs.place {
+                    self.leaf(element);
                 }
                 return Ok(at);
             };
@@ -176,20 +188,20 @@ impl<'a> ModelReader<'a> {
                 index(configuration, &mut ids);
                 ids
             });
-            if let Some(target) = ids.get(&(&*e.name, id)) {
+            if let Some(target) = ids.get(&(&*element.name, id)) {
                 at = target;
                 let copies = self.copies.get() + 1 + at.children.len();
                 self.copies.set(copies);
                 if copies > COPIES_MAX {
                     let message = "id-refs expand to more than a million elements";
-                    return Err(self.error(e, "too-many-references", message));
+                    return Err(self.error(element, "too-many-references", message));
                 }
             } else {
                 let message = format!("id-ref `{id}` refers to no element in this file");
-                return Err(self.error(e, "dangling-reference", message));
+                return Err(self.error(element, "dangling-reference", message));
             }
         }
-        Err(self.error(e, "circular-reference", "id-refs refer to each other"))
+        Err(self.error(element, "circular-reference", "id-refs refer to each other"))
     }
 
     fn configuration(
@@ -197,52 +209,56 @@ impl<'a> ModelReader<'a> {
         cib: &mut Cib,
         configuration: &'a Element,
     ) -> Result<(), Diagnostic> {
-        for e in &configuration.children {
-            match &*e.name {
+        for element in &configuration.children {
+            match &*element.name {
                 "crm_config" => cib
                     .crm_config
-                    .extend(self.nvsets(e, "cluster_property_set")?),
-                "rsc_defaults" => cib.rsc_defaults.extend(self.nvsets(e, "meta_attributes")?),
-                "op_defaults" => cib.op_defaults.extend(self.nvsets(e, "meta_attributes")?),
+                    .extend(self.nvsets(element, "cluster_property_set")?),
+                "rsc_defaults" => cib
+                    .rsc_defaults
+                    .extend(self.nvsets(element, "meta_attributes")?),
+                "op_defaults" => cib
+                    .op_defaults
+                    .extend(self.nvsets(element, "meta_attributes")?),
                 "nodes" => {
-                    for n in &e.children {
-                        match &*n.name {
-                            "node" => cib.nodes.push(self.node(n)?),
-                            _ => self.unknown(e, n),
+                    for child in &element.children {
+                        match &*child.name {
+                            "node" => cib.nodes.push(self.node(child)?),
+                            _ => self.unknown(element, child),
                         }
                     }
                 }
-                "resources" => self.resources(cib, e)?,
+                "resources" => self.resources(cib, element)?,
                 "constraints" => {
-                    for c in &e.children {
-                        self.constraint(cib, e, c)?;
+                    for constraint in &element.children {
+                        self.constraint(cib, element, constraint)?;
                     }
                 }
-                "fencing-topology" => self.fencing(cib, e),
-                "tags" => self.tags(cib, e)?,
-                "acls" if cib.acls.is_none() => cib.acls = Some(e.clone()),
-                "alerts" if cib.alerts.is_none() => cib.alerts = Some(e.clone()),
-                _ => self.unknown(configuration, e),
+                "fencing-topology" => self.fencing(cib, element),
+                "tags" => self.tags(cib, element)?,
+                "acls" if cib.acls.is_none() => cib.acls = Some(element.clone()),
+                "alerts" if cib.alerts.is_none() => cib.alerts = Some(element.clone()),
+                _ => self.unknown(configuration, element),
             }
         }
         Ok(())
     }
 
-    fn fencing(&mut self, cib: &mut Cib, e: &Element) {
-        for level in &e.children {
+    fn fencing(&mut self, cib: &mut Cib, element: &Element) {
+        for level in &element.children {
             match &*level.name {
                 "fencing-level" => cib.fencing_topology.push(FencingLevel {
                     attrs: self.leaf(level),
                 }),
-                _ => self.unknown(e, level),
+                _ => self.unknown(element, level),
             }
         }
     }
 
-    fn tags(&mut self, cib: &mut Cib, e: &Element) -> Result<(), Diagnostic> {
-        for tag in &e.children {
+    fn tags(&mut self, cib: &mut Cib, element: &Element) -> Result<(), Diagnostic> {
+        for tag in &element.children {
             if &*tag.name != "tag" {
-                self.unknown(e, tag);
+                self.unknown(element, tag);
                 continue;
             }
             self.need_id(tag)?;
@@ -254,26 +270,26 @@ impl<'a> ModelReader<'a> {
         Ok(())
     }
 
-    /// Returns all sets of one kind among the children of `e`.
-    fn nvsets(&mut self, e: &'a Element, kind: &str) -> Result<Vec<NvSet>, Diagnostic> {
+    /// Returns all sets of one kind among the children of `element`.
+    fn nvsets(&mut self, element: &'a Element, kind: &str) -> Result<Vec<NvSet>, Diagnostic> {
         let mut sets = Vec::new();
-        for child in &e.children {
+        for child in &element.children {
             if *child.name == *kind {
                 sets.push(self.nvset(child)?);
             } else {
-                self.unknown(e, child);
+                self.unknown(element, child);
             }
         }
         Ok(sets)
     }
 
-    fn nvset(&mut self, e: &'a Element) -> Result<NvSet, Diagnostic> {
-        let content = self.resolve_id_ref(e)?;
+    fn nvset(&mut self, element: &'a Element) -> Result<NvSet, Diagnostic> {
+        let content = self.resolve_id_ref(element)?;
         let mut set = NvSet {
-            attrs: e.attrs.clone(),
+            attrs: element.attrs.clone(),
             ..NvSet::default()
         };
-        if let (Some(score), None) = (content.attrs.get("score"), e.attrs.get("score")) {
+        if let (Some(score), None) = (content.attrs.get("score"), element.attrs.get("score")) {
             set.attrs.set("score", score);
         }
         for child in &content.children {
@@ -295,10 +311,10 @@ impl<'a> ModelReader<'a> {
         Ok(set)
     }
 
-    fn nvpair(&mut self, e: &'a Element) -> Result<Attrs, Diagnostic> {
-        let mut attrs = self.leaf(e);
+    fn nvpair(&mut self, element: &'a Element) -> Result<Attrs, Diagnostic> {
+        let mut attrs = self.leaf(element);
         if attrs.get("id-ref").is_some() {
-            let target = self.resolve_id_ref(e)?;
+            let target = self.resolve_id_ref(element)?;
             for key in ["name", "value"] {
                 if let (None, Some(v)) = (attrs.get(key), target.attrs.get(key)) {
                     attrs.set(key, v);
@@ -306,18 +322,18 @@ impl<'a> ModelReader<'a> {
             }
         }
         if attrs.get("name").is_none() {
-            return Err(self.error(e, "no-name", "<nvpair> has no name"));
+            return Err(self.error(element, "no-name", "<nvpair> has no name"));
         }
         Ok(attrs)
     }
 
-    fn rule(&mut self, e: &'a Element, depth: usize) -> Result<Rule, Diagnostic> {
+    fn rule(&mut self, element: &'a Element, depth: usize) -> Result<Rule, Diagnostic> {
         if depth >= NESTING_MAX {
-            return Err(self.error(e, "too-deep", "rules are nested too deeply"));
+            return Err(self.error(element, "too-deep", "rules are nested too deeply"));
         }
-        let content = self.resolve_id_ref(e)?;
+        let content = self.resolve_id_ref(element)?;
         let mut rule = Rule {
-            attrs: with_referenced_attrs(&e.attrs, &content.attrs),
+            attrs: with_referenced_attrs(&element.attrs, &content.attrs),
             expressions: Vec::new(),
         };
         for child in &content.children {
@@ -336,17 +352,17 @@ impl<'a> ModelReader<'a> {
         Ok(rule)
     }
 
-    fn expression(&mut self, e: &'a Element) -> Result<Attrs, Diagnostic> {
+    fn expression(&mut self, element: &'a Element) -> Result<Attrs, Diagnostic> {
         Ok(with_referenced_attrs(
-            &self.leaf(e),
-            &self.resolve_id_ref(e)?.attrs,
+            &self.leaf(element),
+            &self.resolve_id_ref(element)?.attrs,
         ))
     }
 
-    fn date_expression(&mut self, e: &'a Element) -> Result<DateExpression, Diagnostic> {
-        let content = self.resolve_id_ref(e)?;
+    fn date_expression(&mut self, element: &'a Element) -> Result<DateExpression, Diagnostic> {
+        let content = self.resolve_id_ref(element)?;
         let mut date = DateExpression {
-            attrs: with_referenced_attrs(&e.attrs, &content.attrs),
+            attrs: with_referenced_attrs(&element.attrs, &content.attrs),
             ..DateExpression::default()
         };
         for child in &content.children {
@@ -359,65 +375,65 @@ impl<'a> ModelReader<'a> {
         Ok(date)
     }
 
-    fn node(&mut self, e: &'a Element) -> Result<Node, Diagnostic> {
+    fn node(&mut self, element: &'a Element) -> Result<Node, Diagnostic> {
         let mut node = Node {
-            attrs: e.attrs.clone(),
+            attrs: element.attrs.clone(),
             ..Node::default()
         };
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "instance_attributes" => node.attributes.push(self.nvset(child)?),
                 "utilization" => node.utilization.push(self.nvset(child)?),
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         Ok(node)
     }
 
-    fn resources(&mut self, cib: &mut Cib, e: &'a Element) -> Result<(), Diagnostic> {
-        for child in &e.children {
+    fn resources(&mut self, cib: &mut Cib, element: &'a Element) -> Result<(), Diagnostic> {
+        for child in &element.children {
             match &*child.name {
                 "template" => cib.templates.push(self.primitive(child)?),
                 "primitive" | "group" | "clone" | "master" | "bundle" => {
                     cib.resources.push(self.resource(child)?);
                 }
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         Ok(())
     }
 
-    fn resource(&mut self, e: &'a Element) -> Result<Resource, Diagnostic> {
-        self.need_id(e)?;
-        Ok(match &*e.name {
-            "primitive" => Resource::Primitive(self.primitive(e)?),
-            "group" => Resource::Group(self.group(e)?),
-            "bundle" => Resource::Bundle(self.bundle(e)?),
-            _ => Resource::Clone(self.clone_resource(e)?),
+    fn resource(&mut self, element: &'a Element) -> Result<Resource, Diagnostic> {
+        self.need_id(element)?;
+        Ok(match &*element.name {
+            "primitive" => Resource::Primitive(self.primitive(element)?),
+            "group" => Resource::Group(self.group(element)?),
+            "bundle" => Resource::Bundle(self.bundle(element)?),
+            _ => Resource::Clone(self.clone_resource(element)?),
         })
     }
 
-    fn primitive(&mut self, e: &'a Element) -> Result<Primitive, Diagnostic> {
-        self.need_id(e)?;
+    fn primitive(&mut self, element: &'a Element) -> Result<Primitive, Diagnostic> {
+        self.need_id(element)?;
         let mut rsc = Primitive {
-            attrs: e.attrs.clone(),
+            attrs: element.attrs.clone(),
             ..Primitive::default()
         };
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "instance_attributes" => rsc.params.push(self.nvset(child)?),
                 "meta_attributes" => rsc.meta.push(self.nvset(child)?),
                 "utilization" => rsc.utilization.push(self.nvset(child)?),
                 "operations" => self.operations(&mut rsc, child)?,
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         Ok(rsc)
     }
 
-    fn operations(&mut self, rsc: &mut Primitive, e: &'a Element) -> Result<(), Diagnostic> {
-        rsc.operations_attrs = e.attrs.clone();
-        let content = self.resolve_id_ref(e)?;
+    fn operations(&mut self, rsc: &mut Primitive, element: &'a Element) -> Result<(), Diagnostic> {
+        rsc.operations_attrs = element.attrs.clone();
+        let content = self.resolve_id_ref(element)?;
         for op in &content.children {
             if &*op.name == "op" {
                 rsc.operations.push(self.operation(op)?);
@@ -429,8 +445,8 @@ impl<'a> ModelReader<'a> {
         Ok(())
     }
 
-    fn operation(&mut self, e: &'a Element) -> Result<Operation, Diagnostic> {
-        let content = self.resolve_id_ref(e)?;
+    fn operation(&mut self, element: &'a Element) -> Result<Operation, Diagnostic> {
+        let content = self.resolve_id_ref(element)?;
         let mut op = Operation {
             attrs: content.attrs.clone(),
             ..Operation::default()
@@ -445,56 +461,56 @@ impl<'a> ModelReader<'a> {
         Ok(op)
     }
 
-    fn group(&mut self, e: &'a Element) -> Result<Group, Diagnostic> {
+    fn group(&mut self, element: &'a Element) -> Result<Group, Diagnostic> {
         let mut group = Group {
-            attrs: e.attrs.clone(),
+            attrs: element.attrs.clone(),
             ..Group::default()
         };
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "instance_attributes" => group.params.push(self.nvset(child)?),
                 "meta_attributes" => group.meta.push(self.nvset(child)?),
                 "primitive" => group.members.push(self.primitive(child)?),
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         Ok(group)
     }
 
-    fn clone_resource(&mut self, e: &'a Element) -> Result<Clone, Diagnostic> {
+    fn clone_resource(&mut self, element: &'a Element) -> Result<Clone, Diagnostic> {
         let (mut params, mut meta, mut inner) = (Vec::new(), Vec::new(), None);
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "instance_attributes" => params.push(self.nvset(child)?),
                 "meta_attributes" => meta.push(self.nvset(child)?),
                 "primitive" | "group" if inner.is_none() => inner = Some(self.resource(child)?),
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         let Some(child) = inner else {
             let message = format!(
                 "<{}> `{}` contains neither a primitive nor a group",
-                e.name,
-                e.attrs.id()
+                element.name,
+                element.attrs.id()
             );
-            return Err(self.error(e, "empty-clone", message));
+            return Err(self.error(element, "empty-clone", message));
         };
         Ok(Clone {
-            attrs: e.attrs.clone(),
-            master: &*e.name == "master",
+            attrs: element.attrs.clone(),
+            master: &*element.name == "master",
             params,
             meta,
             child: child.into(),
         })
     }
 
-    fn bundle(&mut self, e: &'a Element) -> Result<Bundle, Diagnostic> {
+    fn bundle(&mut self, element: &'a Element) -> Result<Bundle, Diagnostic> {
         let mut bundle = Bundle {
-            attrs: e.attrs.clone(),
+            attrs: element.attrs.clone(),
             ..Bundle::default()
         };
         let mut container = None;
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "meta_attributes" => bundle.meta.push(self.nvset(child)?),
                 "docker" | "podman" | "rkt" if container.is_none() => {
@@ -505,15 +521,15 @@ impl<'a> ModelReader<'a> {
                 "primitive" if bundle.primitive.is_none() => {
                     bundle.primitive = Some(self.primitive(child)?);
                 }
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
         let Some(container) = container else {
             let message = format!(
                 "bundle `{}` has none of <docker>, <podman> and <rkt>",
-                e.attrs.id()
+                element.attrs.id()
             );
-            return Err(self.error(e, "empty-bundle", message));
+            return Err(self.error(element, "empty-bundle", message));
         };
         bundle.container = container;
         Ok(bundle)
@@ -523,20 +539,20 @@ impl<'a> ModelReader<'a> {
         &mut self,
         cib: &mut Cib,
         around: &'a Element,
-        e: &'a Element,
+        element: &'a Element,
     ) -> Result<(), Diagnostic> {
         let (mut rules, mut sets, mut lifetime) = (Vec::new(), Vec::new(), None);
         if !matches!(
-            &*e.name,
+            &*element.name,
             "rsc_location" | "rsc_colocation" | "rsc_order" | "rsc_ticket"
         ) {
-            self.unknown(around, e);
+            self.unknown(around, element);
             return Ok(());
         }
-        self.need_id(e)?;
-        for child in &e.children {
+        self.need_id(element)?;
+        for child in &element.children {
             match &*child.name {
-                "rule" if &*e.name == "rsc_location" => rules.push(self.rule(child, 0)?),
+                "rule" if &*element.name == "rsc_location" => rules.push(self.rule(child, 0)?),
                 "resource_set" => {
                     let set = self.resolve_id_ref(child)?;
                     sets.push(ResourceSet {
@@ -544,14 +560,14 @@ impl<'a> ModelReader<'a> {
                         members: self.refs(set, "resource_ref"),
                     });
                 }
-                "lifetime" if lifetime.is_none() && &*e.name != "rsc_ticket" => {
-                    lifetime = self.lifetime(e, child)?;
+                "lifetime" if lifetime.is_none() && &*element.name != "rsc_ticket" => {
+                    lifetime = self.lifetime(element, child)?;
                 }
-                _ => self.unknown(e, child),
+                _ => self.unknown(element, child),
             }
         }
-        let attrs = e.attrs.clone();
-        cib.constraints.push(match &*e.name {
+        let attrs = element.attrs.clone();
+        cib.constraints.push(match &*element.name {
             "rsc_location" => Constraint::Location(Location {
                 attrs,
                 rules,
@@ -576,14 +592,14 @@ impl<'a> ModelReader<'a> {
     fn lifetime(
         &mut self,
         constraint: &Element,
-        e: &'a Element,
+        element: &'a Element,
     ) -> Result<Option<Rule>, Diagnostic> {
         let mut lifetime = None;
-        for child in &e.children {
+        for child in &element.children {
             match &*child.name {
                 "rule" if lifetime.is_none() => lifetime = Some(self.rule(child, 0)?),
                 _ => self.keep_unknown(Unknown::within(
-                    &e.name,
+                    &element.name,
                     constraint.attrs.id(),
                     child.clone(),
                 )),
@@ -607,11 +623,11 @@ fn with_referenced_attrs(own: &Attrs, content: &Attrs) -> Attrs {
     attrs
 }
 
-fn index<'a>(e: &'a Element, ids: &mut BTreeMap<(&'a str, &'a str), &'a Element>) {
-    if let Some(id) = e.attrs.get("id") {
-        ids.entry((&*e.name, id)).or_insert(e);
+fn index<'a>(element: &'a Element, ids: &mut BTreeMap<(&'a str, &'a str), &'a Element>) {
+    if let Some(id) = element.attrs.get("id") {
+        ids.entry((&*element.name, id)).or_insert(element);
     }
-    for child in &e.children {
+    for child in &element.children {
         index(child, ids);
     }
 }

@@ -92,32 +92,35 @@ fn node_state<'a>(
 
 /// Reads a set of transient attributes. Such a set has neither rules nor references, but its pairs
 /// may be wrapped in an `attributes` element.
-fn nvset(e: Element, unknown_elements: &mut UnknownElements) -> NvSet {
+fn nvset(element: Element, unknown_elements: &mut UnknownElements) -> NvSet {
     let mut set = NvSet {
-        attrs: e.attrs,
+        attrs: element.attrs,
         ..NvSet::default()
     };
-    let children = e.children.into_iter().flat_map(|child| match &*child.name {
-        "attributes" => child.children,
-        _ => Vec::from([child]),
-    });
+    let children = element
+        .children
+        .into_iter()
+        .flat_map(|child| match &*child.name {
+            "attributes" => child.children,
+            _ => Vec::from([child]),
+        });
     for child in children {
         if &*child.name == "nvpair" {
             set.pairs.push(leaf(child, unknown_elements));
         } else {
-            unknown_elements.push(Unknown::within(&e.name, set.attrs.id(), child));
+            unknown_elements.push(Unknown::within(&element.name, set.attrs.id(), child));
         }
     }
     set
 }
 
 /// Reads an element that only has attributes.
-fn leaf(e: Element, unknown_elements: &mut UnknownElements) -> Attrs {
+fn leaf(element: Element, unknown_elements: &mut UnknownElements) -> Attrs {
     let Element {
         name,
         attrs,
         children,
-    } = e;
+    } = element;
     let unknown = |child| Unknown::within(&name, attrs.id(), child);
     unknown_elements.extend(children.into_iter().map(unknown));
     attrs
@@ -160,7 +163,7 @@ fn resources<'a>(
 /// Reads the attributes of an `lrm_resource`. Most have the same agent as the previous one.
 fn history_resource(reader: &mut Reader<'_>, last: Option<&HistoryResource>) -> HistoryResource {
     let empty = reader.interner.empty();
-    let mut r = HistoryResource {
+    let mut record = HistoryResource {
         id: Text::clone(&empty),
         class: Text::clone(&empty),
         provider: None,
@@ -172,23 +175,23 @@ fn history_resource(reader: &mut Reader<'_>, last: Option<&HistoryResource>) -> 
     let intern = &mut reader.interner;
     for (name, v) in &reader.attrs {
         match *name {
-            "id" => r.id = intern.text(v),
-            "class" => r.class = reuse(last.map(|l| &l.class), v, intern),
+            "id" => record.id = intern.text(v),
+            "class" => record.class = reuse(last.map(|l| &l.class), v, intern),
             "provider" => {
                 let provider = last.and_then(|l| l.provider.as_ref());
-                r.provider = Some(reuse(provider, v, intern));
+                record.provider = Some(reuse(provider, v, intern));
             }
-            "type" => r.kind = reuse(last.map(|l| &l.kind), v, intern),
-            _ => r.extra.push(intern.text(name), intern.text(v)),
+            "type" => record.kind = reuse(last.map(|l| &l.kind), v, intern),
+            _ => record.extra.push(intern.text(name), intern.text(v)),
         }
     }
-    r
+    record
 }
 
-/// Returns `v` as a shared text, reusing `last` if it is equal.
-fn reuse(last: Option<&Text>, v: &str, intern: &mut Interner) -> Text {
+/// Returns `text` as a shared text, reusing `last` if it is equal.
+fn reuse(last: Option<&Text>, text: &str, intern: &mut Interner) -> Text {
     match last {
-        Some(last) if **last == *v => Text::clone(last),
-        _ => intern.text(v),
+        Some(last) if **last == *text => Text::clone(last),
+        _ => intern.text(text),
     }
 }

@@ -154,15 +154,15 @@ pub(super) fn upgrade(
         configuration
             .children
             .iter_mut()
-            .filter(|e| &*e.name == "acls")
+            .filter(|element| &*element.name == "acls")
             .for_each(upgrade_acls);
     }
     upgrade.upgrade_options(configuration);
-    for e in &mut configuration.children {
-        match &*e.name {
-            "nodes" => e.children.iter_mut().for_each(node),
-            "resources" => upgrade.resources(e),
-            "constraints" => e.children.iter_mut().for_each(constraint),
+    for element in &mut configuration.children {
+        match &*element.name {
+            "nodes" => element.children.iter_mut().for_each(node),
+            "resources" => upgrade.resources(element),
+            "constraints" => element.children.iter_mut().for_each(constraint),
             _ => {}
         }
     }
@@ -265,8 +265,8 @@ impl Upgrade<'_> {
         add_to_defaults(configuration, "op_defaults", op);
     }
 
-    fn resources(&mut self, e: &mut Element) {
-        for child in &mut e.children {
+    fn resources(&mut self, element: &mut Element) {
+        for child in &mut element.children {
             match &*child.name {
                 "primitive" | "template" => self.primitive(child),
                 "group" | "clone" | "master" | "bundle" => self.resources(child),
@@ -275,18 +275,18 @@ impl Upgrade<'_> {
         }
     }
 
-    fn primitive(&mut self, p: &mut Element) {
-        for set in named_mut(p, "instance_attributes") {
+    fn primitive(&mut self, element: &mut Element) {
+        for set in named_mut(element, "instance_attributes") {
             set.children.retain_mut(rename_parameter);
         }
-        for set in named_mut(p, "meta_attributes") {
+        for set in named_mut(element, "meta_attributes") {
             self.upgrade_meta(set);
         }
         let empty = |e: &Element| e.children.is_empty() && e.attrs.get("id-ref").is_none();
         let is_set = |e: &Element| matches!(&*e.name, "instance_attributes" | "meta_attributes");
-        p.children.retain(|e| !(is_set(e) && empty(e)));
+        element.children.retain(|e| !(is_set(e) && empty(e)));
         let mut requires = None;
-        for operations in named_mut(p, "operations") {
+        for operations in named_mut(element, "operations") {
             for op in named_mut(operations, "op") {
                 requires = upgrade_operation(op).or(requires);
                 op.children.retain(|e| !(is_set(e) && empty(e)));
@@ -294,11 +294,13 @@ impl Upgrade<'_> {
         }
         let has = |set: &Element| pairs(set).any(|pair| pair.attrs.get("name") == Some("requires"));
         if let Some(value) = requires
-            && !p.named("meta_attributes").any(has)
+            && !element.named("meta_attributes").any(has)
         {
-            let id = format!("{}-requires", p.attrs.id());
+            let id = format!("{}-requires", element.attrs.id());
             let pair = pair(&format!("{id}-value"), "requires", &value);
-            p.children.push(set("meta_attributes", &id, vec![pair]));
+            element
+                .children
+                .push(set("meta_attributes", &id, vec![pair]));
         }
     }
 
@@ -438,16 +440,16 @@ fn upgrade_operation(op: &mut Element) -> Option<Text> {
     requires.filter(|_| counts)
 }
 
-fn node(e: &mut Element) {
-    if e.attrs.get("type") == Some("normal") {
-        e.attrs.set("type", "member");
+fn node(element: &mut Element) {
+    if element.attrs.get("type") == Some("normal") {
+        element.attrs.set("type", "member");
     }
 }
 
-fn constraint(e: &mut Element) {
-    if &*e.name == "rsc_colocation" {
-        e.attrs.remove("score-attribute");
-        e.attrs.remove("score-attribute-mangle");
+fn constraint(element: &mut Element) {
+    if &*element.name == "rsc_colocation" {
+        element.attrs.remove("score-attribute");
+        element.attrs.remove("score-attribute-mangle");
     }
 }
 
@@ -472,28 +474,28 @@ fn upgrade_acls(acls: &mut Element) {
     acls.children = now;
 }
 
-fn permission(e: &mut Element) {
-    let kind = Text::clone(&e.name);
+fn permission(element: &mut Element) {
+    let kind = Text::clone(&element.name);
     match &*kind {
-        "role_ref" => e.name = Text::from("role"),
+        "role_ref" => element.name = Text::from("role"),
         "read" | "write" | "deny" => {
-            let old = core::mem::take(&mut e.attrs);
-            e.name = Text::from("acl_permission");
-            e.attrs = Attrs::at(old.place);
-            e.attrs.set("id", old.id());
-            e.attrs.set("kind", &kind);
+            let old = core::mem::take(&mut element.attrs);
+            element.name = Text::from("acl_permission");
+            element.attrs = Attrs::at(old.place);
+            element.attrs.set("id", old.id());
+            element.attrs.set("kind", &kind);
             let attribute = old.get("attribute");
             if let Some(reference) = old.get("ref") {
-                e.attrs.set("reference", reference);
+                element.attrs.set("reference", reference);
             } else if let Some(tag) = old.get("tag") {
-                e.attrs.set("object-type", tag);
+                element.attrs.set("object-type", tag);
                 if let Some(attribute) = attribute {
-                    e.attrs.set("attribute", attribute);
+                    element.attrs.set("attribute", attribute);
                 }
             } else if let Some(path) = old.get("xpath") {
                 match attribute {
-                    Some(a) => e.attrs.set("xpath", &format!("{path}[@{a}]")),
-                    None => e.attrs.set("xpath", path),
+                    Some(a) => element.attrs.set("xpath", &format!("{path}[@{a}]")),
+                    None => element.attrs.set("xpath", path),
                 }
             }
         }
@@ -501,8 +503,11 @@ fn permission(e: &mut Element) {
     }
 }
 
-fn named_mut<'a>(e: &'a mut Element, name: &'a str) -> impl Iterator<Item = &'a mut Element> {
-    e.children.iter_mut().filter(move |c| &*c.name == name)
+fn named_mut<'a>(element: &'a mut Element, name: &'a str) -> impl Iterator<Item = &'a mut Element> {
+    element
+        .children
+        .iter_mut()
+        .filter(move |c| &*c.name == name)
 }
 
 fn pairs(set: &Element) -> impl Iterator<Item = &Element> {

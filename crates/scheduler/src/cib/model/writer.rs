@@ -15,21 +15,25 @@ use crate::cib::xml::{Attrs, Element, Text};
 /// Writes the whole document, indented by two spaces.
 pub(super) fn write(cib: &Cib) -> String {
     let mut unknown = UnknownElements::new();
-    for u in &cib.unknown {
-        let key = (&*u.node, &*u.within, &*u.id);
-        unknown.entry(key).or_default().get_mut().push(&u.element);
+    for kept in &cib.unknown {
+        let key = (&*kept.node, &*kept.within, &*kept.id);
+        unknown
+            .entry(key)
+            .or_default()
+            .get_mut()
+            .push(&kept.element);
     }
-    let mut w = Writer {
+    let mut writer = Writer {
         out: String::new(),
         depth: 0,
         node: "",
         unknown: &unknown,
     };
-    w.element("cib", "", &cib.attrs, |w| {
-        w.group("configuration", |w| configuration(w, cib));
-        w.group("status", |w| status(w, cib));
+    writer.element("cib", "", &cib.attrs, |writer| {
+        writer.group("configuration", |writer| configuration(writer, cib));
+        writer.group("status", |writer| status(writer, cib));
     });
-    w.out
+    writer.out
 }
 
 /// The unknown elements, keyed by the id of their `node_state` and the name and id of their parent.
@@ -65,7 +69,11 @@ impl<'a> Writer<'a> {
     /// Writes a group of `items`, unless it would be empty.
     fn section<T>(&mut self, name: &str, items: &'a [T], each: impl Fn(&mut Self, &'a T)) {
         if !items.is_empty() || self.has_unknown(name, "") {
-            self.group(name, |w| items.iter().for_each(|item| each(w, item)));
+            self.group(name, |writer| {
+                for item in items {
+                    each(writer, item);
+                }
+            });
         }
     }
 
@@ -88,11 +96,11 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes a preserved element with all its descendants.
-    fn tree(&mut self, e: &Element) {
-        self.start(&e.name);
-        self.attributes(&e.attrs);
-        self.body(&e.name, |w| {
-            e.children.iter().for_each(|child| w.tree(child));
+    fn tree(&mut self, element: &Element) {
+        self.start(&element.name);
+        self.attributes(&element.attrs);
+        self.body(&element.name, |writer| {
+            element.children.iter().for_each(|child| writer.tree(child));
         });
     }
 
@@ -131,11 +139,11 @@ impl<'a> Writer<'a> {
     }
 
     fn content(&mut self, name: &str, id: &str, inside: impl FnOnce(&mut Self)) {
-        self.body(name, |w| {
-            inside(w);
-            let unknown: &UnknownElements<'_> = w.unknown;
-            if let Some(within) = unknown.get(&(w.node, name, id)) {
-                within.take().into_iter().for_each(|e| w.tree(e));
+        self.body(name, |writer| {
+            inside(writer);
+            let unknown: &UnknownElements<'_> = writer.unknown;
+            if let Some(within) = unknown.get(&(writer.node, name, id)) {
+                within.take().into_iter().for_each(|e| writer.tree(e));
             }
         });
     }
@@ -170,8 +178,8 @@ pub fn escaped(value: &str) -> String {
 
 /// Escapes a value. XML has no control characters, so they are replaced.
 fn escape(out: &mut String, value: &str) {
-    for c in value.chars() {
-        match c {
+    for clone in value.chars() {
+        match clone {
             '&' => out.push_str("&amp;"),
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
@@ -179,295 +187,325 @@ fn escape(out: &mut String, value: &str) {
             '\n' => out.push_str("&#10;"),
             '\r' => out.push_str("&#13;"),
             '\t' => out.push_str("&#9;"),
-            c if c < ' ' => out.push('\u{fffd}'),
-            c => out.push(c),
+            clone if clone < ' ' => out.push('\u{fffd}'),
+            clone => out.push(clone),
         }
     }
 }
 
-fn configuration<'a>(w: &mut Writer<'a>, cib: &'a Cib) {
-    w.group("crm_config", |w| {
-        nvsets(w, "cluster_property_set", &cib.crm_config);
+fn configuration<'a>(writer: &mut Writer<'a>, cib: &'a Cib) {
+    writer.group("crm_config", |writer| {
+        nvsets(writer, "cluster_property_set", &cib.crm_config);
     });
-    w.group("nodes", |w| cib.nodes.iter().for_each(|n| node(w, n)));
-    w.group("resources", |w| {
+    writer.group("nodes", |writer| {
+        cib.nodes.iter().for_each(|n| node(writer, n));
+    });
+    writer.group("resources", |writer| {
         for template in &cib.templates {
-            primitive(w, "template", template);
+            primitive(writer, "template", template);
         }
-        cib.resources.iter().for_each(|r| resource(w, r));
+        cib.resources.iter().for_each(|r| resource(writer, r));
     });
-    w.group("constraints", |w| {
-        cib.constraints.iter().for_each(|c| constraint(w, c));
+    writer.group("constraints", |writer| {
+        cib.constraints.iter().for_each(|c| constraint(writer, c));
     });
     let defaults = [
         ("rsc_defaults", &cib.rsc_defaults),
         ("op_defaults", &cib.op_defaults),
     ];
     for (name, sets) in defaults {
-        w.section(name, sets, |w, set| nvset(w, "meta_attributes", set));
+        writer.section(name, sets, |writer, set| {
+            nvset(writer, "meta_attributes", set);
+        });
     }
-    w.section("fencing-topology", &cib.fencing_topology, |w, level| {
-        w.leaf("fencing-level", &level.attrs);
-    });
-    w.section("tags", &cib.tags, |w, tag| {
-        w.element("tag", tag.attrs.id(), &tag.attrs, |w| {
-            members(w, "obj_ref", &tag.members);
+    writer.section(
+        "fencing-topology",
+        &cib.fencing_topology,
+        |writer, level| {
+            writer.leaf("fencing-level", &level.attrs);
+        },
+    );
+    writer.section("tags", &cib.tags, |writer, tag| {
+        writer.element("tag", tag.attrs.id(), &tag.attrs, |writer| {
+            members(writer, "obj_ref", &tag.members);
         });
     });
     let whole = [&cib.acls, &cib.alerts];
-    whole.into_iter().flatten().for_each(|e| w.tree(e));
+    whole.into_iter().flatten().for_each(|e| writer.tree(e));
 }
 
-fn members(w: &mut Writer<'_>, name: &str, ids: &[Text]) {
+fn members(writer: &mut Writer<'_>, name: &str, ids: &[Text]) {
     for id in ids {
-        w.start(name);
-        w.attribute("id", id);
-        w.content(name, id, |_| ());
+        writer.start(name);
+        writer.attribute("id", id);
+        writer.content(name, id, |_| ());
     }
 }
 
-fn nvsets<'a>(w: &mut Writer<'a>, name: &str, sets: &'a [NvSet]) {
+fn nvsets<'a>(writer: &mut Writer<'a>, name: &str, sets: &'a [NvSet]) {
     for set in sets {
-        nvset(w, name, set);
+        nvset(writer, name, set);
     }
 }
 
-fn nvset(w: &mut Writer<'_>, name: &str, set: &NvSet) {
+fn nvset(writer: &mut Writer<'_>, name: &str, set: &NvSet) {
     if let Some(id) = set.attrs.get("id-ref") {
-        w.reference(name, id, &[]);
+        writer.reference(name, id, &[]);
         return;
     }
-    w.element(name, set.attrs.id(), &set.attrs, |w| {
-        set.rule.iter().for_each(|r| rule(w, r));
+    writer.element(name, set.attrs.id(), &set.attrs, |writer| {
+        set.rule.iter().for_each(|r| rule(writer, r));
         for pair in &set.pairs {
             match pair.get("id-ref") {
-                Some(id) => w.reference("nvpair", id, &[("name", pair.get("name"))]),
-                None => w.leaf("nvpair", pair),
+                Some(id) => writer.reference("nvpair", id, &[("name", pair.get("name"))]),
+                None => writer.leaf("nvpair", pair),
             }
         }
     });
 }
 
-fn rule(w: &mut Writer<'_>, r: &Rule) {
-    if let Some(id) = r.attrs.get("id-ref") {
-        w.reference("rule", id, &[]);
+fn rule(writer: &mut Writer<'_>, element: &Rule) {
+    if let Some(id) = element.attrs.get("id-ref") {
+        writer.reference("rule", id, &[]);
         return;
     }
-    w.element("rule", r.attrs.id(), &r.attrs, |w| {
-        for e in &r.expressions {
-            match e {
-                Expression::Rule(inner) => rule(w, inner),
-                Expression::Attribute(attrs) => expression(w, "expression", attrs),
-                Expression::Resource(attrs) => expression(w, "rsc_expression", attrs),
-                Expression::Operation(attrs) => expression(w, "op_expression", attrs),
-                Expression::Date(date) => date_expression(w, date),
+    writer.element("rule", element.attrs.id(), &element.attrs, |writer| {
+        for part in &element.expressions {
+            match part {
+                Expression::Rule(inner) => rule(writer, inner),
+                Expression::Attribute(attrs) => expression(writer, "expression", attrs),
+                Expression::Resource(attrs) => expression(writer, "rsc_expression", attrs),
+                Expression::Operation(attrs) => expression(writer, "op_expression", attrs),
+                Expression::Date(date) => date_expression(writer, date),
             }
         }
     });
 }
 
-fn expression(w: &mut Writer<'_>, name: &str, attrs: &Attrs) {
+fn expression(writer: &mut Writer<'_>, name: &str, attrs: &Attrs) {
     match attrs.get("id-ref") {
-        Some(id) => w.reference(name, id, &[]),
-        None => w.leaf(name, attrs),
+        Some(id) => writer.reference(name, id, &[]),
+        None => writer.leaf(name, attrs),
     }
 }
 
-fn date_expression(w: &mut Writer<'_>, date: &DateExpression) {
+fn date_expression(writer: &mut Writer<'_>, date: &DateExpression) {
     if date.attrs.get("id-ref").is_some() {
-        expression(w, "date_expression", &date.attrs);
+        expression(writer, "date_expression", &date.attrs);
         return;
     }
-    w.element("date_expression", date.attrs.id(), &date.attrs, |w| {
-        date.duration.iter().for_each(|d| w.leaf("duration", d));
-        date.spec.iter().for_each(|s| w.leaf("date_spec", s));
+    writer.element("date_expression", date.attrs.id(), &date.attrs, |writer| {
+        date.duration
+            .iter()
+            .for_each(|d| writer.leaf("duration", d));
+        date.spec.iter().for_each(|s| writer.leaf("date_spec", s));
     });
 }
 
-fn node(w: &mut Writer<'_>, node: &Node) {
-    w.element("node", node.attrs.id(), &node.attrs, |w| {
+fn node(writer: &mut Writer<'_>, node: &Node) {
+    writer.element("node", node.attrs.id(), &node.attrs, |writer| {
         let sets = node.attributes.iter();
-        sets.for_each(|set| nvset(w, "instance_attributes", set));
+        sets.for_each(|set| nvset(writer, "instance_attributes", set));
         let sets = node.utilization.iter();
-        sets.for_each(|set| nvset(w, "utilization", set));
+        sets.for_each(|set| nvset(writer, "utilization", set));
     });
 }
 
-fn resource<'a>(w: &mut Writer<'a>, r: &'a Resource) {
-    let id = r.attrs().id();
-    match r {
-        Resource::Primitive(p) => primitive(w, "primitive", p),
-        Resource::Group(g) => w.element("group", id, &g.attrs, |w| {
-            nvsets(w, "meta_attributes", &g.meta);
-            nvsets(w, "instance_attributes", &g.params);
+fn resource<'a>(writer: &mut Writer<'a>, element: &'a Resource) {
+    let id = element.attrs().id();
+    match element {
+        Resource::Primitive(p) => primitive(writer, "primitive", p),
+        Resource::Group(g) => writer.element("group", id, &g.attrs, |writer| {
+            nvsets(writer, "meta_attributes", &g.meta);
+            nvsets(writer, "instance_attributes", &g.params);
             for member in &g.members {
-                primitive(w, "primitive", member);
+                primitive(writer, "primitive", member);
             }
         }),
-        Resource::Clone(c) => {
-            let name = if c.master { "master" } else { "clone" };
-            w.element(name, id, &c.attrs, |w| {
-                nvsets(w, "meta_attributes", &c.meta);
-                nvsets(w, "instance_attributes", &c.params);
-                resource(w, &c.child);
+        Resource::Clone(clone) => {
+            let name = if clone.master { "master" } else { "clone" };
+            writer.element(name, id, &clone.attrs, |writer| {
+                nvsets(writer, "meta_attributes", &clone.meta);
+                nvsets(writer, "instance_attributes", &clone.params);
+                resource(writer, &clone.child);
             });
         }
-        Resource::Bundle(b) => bundle(w, b),
+        Resource::Bundle(b) => bundle(writer, b),
     }
 }
 
-fn primitive<'a>(w: &mut Writer<'a>, name: &str, p: &'a Primitive) {
-    let id = p.attrs.id();
-    w.element(name, id, &p.attrs, |w| {
-        nvsets(w, "meta_attributes", &p.meta);
-        nvsets(w, "instance_attributes", &p.params);
-        nvsets(w, "utilization", &p.utilization);
-        let id = p.operations_attrs.get("id").unwrap_or(id);
-        if let Some(id) = p.operations_attrs.get("id-ref") {
-            w.reference("operations", id, &[]);
-        } else if !p.operations.is_empty()
-            || !p.operations_attrs.is_empty()
-            || w.has_unknown("operations", id)
+fn primitive<'a>(writer: &mut Writer<'a>, name: &str, primitive: &'a Primitive) {
+    let id = primitive.attrs.id();
+    writer.element(name, id, &primitive.attrs, |writer| {
+        nvsets(writer, "meta_attributes", &primitive.meta);
+        nvsets(writer, "instance_attributes", &primitive.params);
+        nvsets(writer, "utilization", &primitive.utilization);
+        let id = primitive.operations_attrs.get("id").unwrap_or(id);
+        if let Some(id) = primitive.operations_attrs.get("id-ref") {
+            writer.reference("operations", id, &[]);
+        } else if !primitive.operations.is_empty()
+            || !primitive.operations_attrs.is_empty()
+            || writer.has_unknown("operations", id)
         {
-            w.element("operations", id, &p.operations_attrs, |w| {
-                p.operations.iter().for_each(|op| operation(w, op));
+            writer.element("operations", id, &primitive.operations_attrs, |writer| {
+                primitive
+                    .operations
+                    .iter()
+                    .for_each(|op| operation(writer, op));
             });
         }
     });
 }
 
-fn operation<'a>(w: &mut Writer<'a>, op: &'a Operation) {
-    w.element("op", op.attrs.id(), &op.attrs, |w| {
-        nvsets(w, "meta_attributes", &op.meta);
-        nvsets(w, "instance_attributes", &op.params);
+fn operation<'a>(writer: &mut Writer<'a>, op: &'a Operation) {
+    writer.element("op", op.attrs.id(), &op.attrs, |writer| {
+        nvsets(writer, "meta_attributes", &op.meta);
+        nvsets(writer, "instance_attributes", &op.params);
     });
 }
 
-fn bundle<'a>(w: &mut Writer<'a>, b: &'a Bundle) {
-    w.element("bundle", b.attrs.id(), &b.attrs, |w| {
-        nvsets(w, "meta_attributes", &b.meta);
-        w.tree(&b.container);
-        let parts = [&b.network, &b.storage];
-        parts.into_iter().flatten().for_each(|e| w.tree(e));
-        if let Some(inner) = &b.primitive {
-            primitive(w, "primitive", inner);
+fn bundle<'a>(writer: &mut Writer<'a>, bundle: &'a Bundle) {
+    writer.element("bundle", bundle.attrs.id(), &bundle.attrs, |writer| {
+        nvsets(writer, "meta_attributes", &bundle.meta);
+        writer.tree(&bundle.container);
+        let parts = [&bundle.network, &bundle.storage];
+        parts.into_iter().flatten().for_each(|e| writer.tree(e));
+        if let Some(inner) = &bundle.primitive {
+            primitive(writer, "primitive", inner);
         }
     });
 }
 
-fn constraint(w: &mut Writer<'_>, c: &Constraint) {
-    let (name, attrs, sets, lifetime) = match c {
-        Constraint::Location(c) => ("rsc_location", &c.attrs, &c.sets, &c.lifetime),
-        Constraint::Colocation(c) => ("rsc_colocation", &c.attrs, &c.sets, &c.lifetime),
-        Constraint::Order(c) => ("rsc_order", &c.attrs, &c.sets, &c.lifetime),
-        Constraint::Ticket(c) => ("rsc_ticket", &c.attrs, &c.sets, &None),
+fn constraint(writer: &mut Writer<'_>, constraint: &Constraint) {
+    let (name, attrs, sets, lifetime) = match constraint {
+        Constraint::Location(constraint) => (
+            "rsc_location",
+            &constraint.attrs,
+            &constraint.sets,
+            &constraint.lifetime,
+        ),
+        Constraint::Colocation(constraint) => (
+            "rsc_colocation",
+            &constraint.attrs,
+            &constraint.sets,
+            &constraint.lifetime,
+        ),
+        Constraint::Order(constraint) => (
+            "rsc_order",
+            &constraint.attrs,
+            &constraint.sets,
+            &constraint.lifetime,
+        ),
+        Constraint::Ticket(constraint) => {
+            ("rsc_ticket", &constraint.attrs, &constraint.sets, &None)
+        }
     };
-    w.element(name, attrs.id(), attrs, |w| {
+    writer.element(name, attrs.id(), attrs, |writer| {
         for set in sets {
-            resource_set(w, set);
+            resource_set(writer, set);
         }
-        if let Constraint::Location(location) = c {
-            location.rules.iter().for_each(|r| rule(w, r));
+        if let Constraint::Location(location) = constraint {
+            location.rules.iter().for_each(|r| rule(writer, r));
         }
-        if lifetime.is_some() || w.has_unknown("lifetime", attrs.id()) {
-            w.element("lifetime", attrs.id(), &Attrs::default(), |w| {
+        if lifetime.is_some() || writer.has_unknown("lifetime", attrs.id()) {
+            writer.element("lifetime", attrs.id(), &Attrs::default(), |writer| {
                 if let Some(passing) = lifetime {
-                    rule(w, passing);
+                    rule(writer, passing);
                 }
             });
         }
     });
 }
 
-fn resource_set(w: &mut Writer<'_>, set: &ResourceSet) {
+fn resource_set(writer: &mut Writer<'_>, set: &ResourceSet) {
     match set.attrs.get("id-ref") {
-        Some(id) => w.reference("resource_set", id, &[]),
-        None => w.element("resource_set", set.attrs.id(), &set.attrs, |w| {
-            members(w, "resource_ref", &set.members);
+        Some(id) => writer.reference("resource_set", id, &[]),
+        None => writer.element("resource_set", set.attrs.id(), &set.attrs, |writer| {
+            members(writer, "resource_ref", &set.members);
         }),
     }
 }
 
-fn status<'a>(w: &mut Writer<'a>, cib: &'a Cib) {
+fn status<'a>(writer: &mut Writer<'a>, cib: &'a Cib) {
     for node in &cib.status.nodes {
-        w.node = node.attrs.id();
-        w.element("node_state", "", &node.attrs, |w| {
-            node_state(w, &cib.status, node);
+        writer.node = node.attrs.id();
+        writer.element("node_state", "", &node.attrs, |writer| {
+            node_state(writer, &cib.status, node);
         });
-        w.node = "";
+        writer.node = "";
     }
-    w.section("tickets", &cib.status.tickets, |w, ticket| {
-        w.leaf("ticket_state", &ticket.attrs);
+    writer.section("tickets", &cib.status.tickets, |writer, ticket| {
+        writer.leaf("ticket_state", &ticket.attrs);
     });
 }
 
-fn node_state<'a>(w: &mut Writer<'a>, status: &'a Status, state: &'a NodeState) {
+fn node_state<'a>(writer: &mut Writer<'a>, status: &'a Status, state: &'a NodeState) {
     let id = state.attrs.id();
     let mut attrs = Attrs::default();
     attrs.set("id", id);
     let capacity = status.capacity.get(id).map_or(&[][..], |sets| sets);
     let sets = !state.transient.is_empty() || !capacity.is_empty();
-    if sets || w.has_unknown("transient_attributes", "") {
-        w.element("transient_attributes", "", &attrs, |w| {
-            nvsets(w, "instance_attributes", &state.transient);
-            nvsets(w, "utilization", capacity);
+    if sets || writer.has_unknown("transient_attributes", "") {
+        writer.element("transient_attributes", "", &attrs, |writer| {
+            nvsets(writer, "instance_attributes", &state.transient);
+            nvsets(writer, "utilization", capacity);
         });
     }
-    let unknown = w.has_unknown("lrm", "") || w.has_unknown("lrm_resources", "");
+    let unknown = writer.has_unknown("lrm", "") || writer.has_unknown("lrm_resources", "");
     if !state.history.is_empty() || unknown {
-        w.element("lrm", "", &attrs, |w| {
-            w.section("lrm_resources", &state.history, |w, entry| {
-                history(w, entry);
+        writer.element("lrm", "", &attrs, |writer| {
+            writer.section("lrm_resources", &state.history, |writer, entry| {
+                history(writer, entry);
             });
         });
     }
 }
 
-fn history<'a>(w: &mut Writer<'a>, r: &'a HistoryResource) {
-    w.start("lrm_resource");
-    w.attribute("id", &r.id);
-    w.attribute("class", &r.class);
-    w.optional("provider", r.provider.as_ref());
-    w.attribute("type", &r.kind);
-    w.attributes(&r.extra);
-    w.content("lrm_resource", &r.id, |w| {
-        r.ops.iter().for_each(|op| entry(w, op));
+fn history<'a>(writer: &mut Writer<'a>, history: &'a HistoryResource) {
+    writer.start("lrm_resource");
+    writer.attribute("id", &history.id);
+    writer.attribute("class", &history.class);
+    writer.optional("provider", history.provider.as_ref());
+    writer.attribute("type", &history.kind);
+    writer.attributes(&history.extra);
+    writer.content("lrm_resource", &history.id, |writer| {
+        history.ops.iter().for_each(|op| entry(writer, op));
     });
 }
 
-fn entry(w: &mut Writer<'_>, op: &HistoryEntry) {
+fn entry(writer: &mut Writer<'_>, op: &HistoryEntry) {
     let rare = |field: fn(&RareFields) -> &Option<Text>| {
         let rare = op.rare.as_deref();
         rare.and_then(|s| field(s).as_ref())
     };
-    w.start("lrm_rsc_op");
-    w.attribute("id", &op.id);
-    w.optional("operation_key", op.key.as_ref());
-    w.attribute("operation", &op.operation);
-    w.optional("crm_feature_set", op.feature_set.as_ref());
-    w.optional("transition-key", op.transition_key.as_ref());
+    writer.start("lrm_rsc_op");
+    writer.attribute("id", &op.id);
+    writer.optional("operation_key", op.key.as_ref());
+    writer.attribute("operation", &op.operation);
+    writer.optional("crm_feature_set", op.feature_set.as_ref());
+    writer.optional("transition-key", op.transition_key.as_ref());
     if let Some(magic) = op.magic() {
-        w.attribute("transition-magic", &magic);
+        writer.attribute("transition-magic", &magic);
     }
-    w.optional("exit-reason", rare(|s| &s.exit_reason));
-    w.optional("on_node", op.on_node.as_ref());
-    w.number("call-id", &op.call_id);
-    w.number("rc-code", &op.rc);
-    w.number("op-status", &op.status);
-    w.number("interval", &op.interval_ms);
+    writer.optional("exit-reason", rare(|s| &s.exit_reason));
+    writer.optional("on_node", op.on_node.as_ref());
+    writer.number("call-id", &op.call_id);
+    writer.number("rc-code", &op.rc);
+    writer.number("op-status", &op.status);
+    writer.number("interval", &op.interval_ms);
     if let Some(time) = op.last_rc_change {
-        w.number("last-rc-change", &time);
+        writer.number("last-rc-change", &time);
     }
     for (name, time) in [("exec-time", op.exec_time), ("queue-time", op.queue_time)] {
         if let Some(time) = time {
-            w.number(name, &time);
+            writer.number(name, &time);
         }
     }
-    w.optional("migrate_source", rare(|s| &s.migrate_source));
-    w.optional("migrate_target", rare(|s| &s.migrate_target));
-    w.optional("op-digest", op.digest.as_ref());
-    w.optional("op-force-restart", rare(|s| &s.force_restart));
-    w.optional("op-restart-digest", rare(|s| &s.restart_digest));
-    w.attributes(&op.extra);
-    w.content("lrm_rsc_op", &op.id, |_| ());
+    writer.optional("migrate_source", rare(|s| &s.migrate_source));
+    writer.optional("migrate_target", rare(|s| &s.migrate_target));
+    writer.optional("op-digest", op.digest.as_ref());
+    writer.optional("op-force-restart", rare(|s| &s.force_restart));
+    writer.optional("op-restart-digest", rare(|s| &s.restart_digest));
+    writer.attributes(&op.extra);
+    writer.content("lrm_rsc_op", &op.id, |_| ());
 }

@@ -49,36 +49,36 @@ impl Interner {
         Text::clone(&self.empty)
     }
 
-    /// Returns a shared copy of `s`.
-    pub(crate) fn text(&mut self, s: &str) -> Text {
-        if s.is_empty() {
+    /// Returns a shared copy of `text`.
+    pub(crate) fn text(&mut self, text: &str) -> Text {
+        if text.is_empty() {
             return self.empty();
         }
-        if s.len() > BYTES_MAX {
-            return Text::from(s);
+        if text.len() > BYTES_MAX {
+            return Text::from(text);
         }
         if let Some(last) = self.texts.get(self.last) {
             let next = last.next as usize;
             let expected = &self.texts[next].text;
-            if **expected == *s {
+            if **expected == *text {
                 self.last = next;
                 return Text::clone(expected);
             }
         }
-        self.intern_by_hash(s)
+        self.intern_by_hash(text)
     }
 
-    fn intern_by_hash(&mut self, s: &str) -> Text {
-        let hash = hash(s.as_bytes());
-        let slot = self.slot(hash, |known| *known == *s);
+    fn intern_by_hash(&mut self, value: &str) -> Text {
+        let hash = hash(value.as_bytes());
+        let slot = self.slot(hash, |known| *known == *value);
         let place = if let Some((_, place)) = self.slots[slot] {
             place
         } else {
             let Ok(place) = u32::try_from(self.texts.len()) else {
-                return Text::from(s);
+                return Text::from(value);
             };
             self.slots[slot] = Some((hash, place));
-            let (text, next) = (Text::from(s), place);
+            let (text, next) = (Text::from(value), place);
             self.texts.push(InternedText { text, next });
             if self.texts.len() * 2 > self.slots.len() {
                 self.grow();
@@ -118,9 +118,10 @@ impl Interner {
 /// Hashes eight bytes at a time. It only affects the speed of lookups.
 fn hash(bytes: &[u8]) -> u32 {
     const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
-    let mut h = bytes.len() as u64;
-    let mut mix =
-        |word: [u8; 8]| h = (h.rotate_left(23) ^ u64::from_le_bytes(word)).wrapping_mul(FACTOR);
+    let mut hash = bytes.len() as u64;
+    let mut mix = |word: [u8; 8]| {
+        hash = (hash.rotate_left(23) ^ u64::from_le_bytes(word)).wrapping_mul(FACTOR);
+    };
     let (words, rest) = bytes.as_chunks::<8>();
     for word in words {
         mix(*word);
@@ -128,7 +129,7 @@ fn hash(bytes: &[u8]) -> u32 {
     let mut last = [0; 8];
     last[..rest.len()].copy_from_slice(rest);
     mix(last);
-    u32::try_from((h ^ (h >> 32)) & 0xffff_ffff).unwrap_or(0)
+    u32::try_from((hash ^ (hash >> 32)) & 0xffff_ffff).unwrap_or(0)
 }
 
 #[cfg(test)]
