@@ -1,7 +1,8 @@
 //! Finds mistakes in a configuration that are valid according to its XML schema, such as order
 //! cycles and options without effect.
 //!
-//! Each function returns one line of text per mistake, for the caller to show to the operator.
+//! Each mistake is a line of text, for the caller to show to the operator. Of several order cycles,
+//! only the first is reported.
 
 mod effect;
 mod loops;

@@ -5,7 +5,8 @@
 
 use crate::cib::Cib;
 
-/// Elements that others refer to by id. The ids of all other elements are generated.
+/// Elements that an operator names. The ids of all other elements are usually generated, so they
+/// aren't compared.
 const NAMED: [&str; 14] = [
     "node",
     "template",
@@ -41,12 +42,19 @@ pub(super) fn normalized(cib: &Cib) -> Vec<String> {
         // End tags are dropped, because an element only has a separate end tag if it has children,
         // which may just be empty sets.
         let is_end = line.trim().starts_with("</");
-        !(is_end || is_set && line.ends_with("/>"))
+        // A reference has no content of its own, but stands for that of another set.
+        let is_empty = line.ends_with("/>") && !line.contains(" id-ref=\"");
+        !(is_end || is_set && is_empty)
     };
-    xml.lines().filter(is_relevant).map(element).collect()
+    xml.lines()
+        .filter(is_relevant)
+        .map(canonical_line)
+        .collect()
 }
 
-fn element(line: &str) -> String {
+fn canonical_line(line: &str) -> String {
+    // Without end tags, only the indentation tells how elements are nested.
+    let depth = line.len() - line.trim_start().len();
     let line = line.trim().trim_end_matches("/>").trim_end_matches('>');
     let (name, attributes) = line.split_once(' ').unwrap_or((line, ""));
     let is_named = NAMED.contains(&name.trim_start_matches('<'));
@@ -58,15 +66,52 @@ fn element(line: &str) -> String {
         .filter(|attribute| *attribute != "boolean-op=\"and")
         .collect();
     attributes.sort_unstable();
-    format!("{name} {}", attributes.join(" "))
+    format!("{depth} {name} {}", attributes.join(" "))
 }
 
 /// Returns true if two elements are equivalent; `fill` adds each to an empty configuration.
 pub(super) fn is_same<T: Clone>(one: &T, other: &T, fill: impl Fn(&mut Cib, T)) -> bool {
-    let of = |item: &T| {
+    let normalized_alone = |item: &T| {
         let mut cib = Cib::default();
         fill(&mut cib, item.clone());
         normalized(&cib)
     };
-    of(one) == of(other)
+    normalized_alone(one) == normalized_alone(other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn of_primitive(content: &str) -> Vec<String> {
+        let xml = format!(
+            "<cib><configuration><resources><primitive id='p' class='lsb' type='t'>{content}\
+             </primitive><primitive id='q' class='lsb' type='t'><instance_attributes id='shared'>\
+             <nvpair id='n' name='a' value='1'/></instance_attributes></primitive></resources>\
+             </configuration></cib>"
+        );
+        normalized(&Cib::parse("cib.xml", &xml).unwrap().cib)
+    }
+
+    #[test]
+    fn an_empty_set_is_ignored_but_a_reference_is_not() {
+        let plain = of_primitive("");
+        assert_eq!(of_primitive("<instance_attributes id='empty'/>"), plain);
+        assert_ne!(
+            of_primitive("<instance_attributes id-ref='shared'/>"),
+            plain
+        );
+    }
+
+    #[test]
+    fn the_nesting_of_rules_counts() {
+        let test = "<expression id='e' attribute='a' operation='defined'/>";
+        let with = |inner: &str, outer: &str| {
+            of_primitive(&format!(
+                "<meta_attributes id='m'><rule id='r'><rule id='or' boolean-op='or'>{test}{inner}\
+                 </rule>{outer}</rule></meta_attributes>"
+            ))
+        };
+        assert_ne!(with(test, ""), with("", test));
+    }
 }

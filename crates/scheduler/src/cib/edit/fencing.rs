@@ -153,6 +153,17 @@ pub(super) fn remove_references(cib: &mut Cib, device: &str) -> Vec<String> {
     gone
 }
 
+/// Changes the id of a device in all levels.
+pub(super) fn rename(cib: &mut Cib, old: &str, new: &str) {
+    for FencingLevel { attrs } in &mut cib.fencing_topology {
+        let devices = attrs.get("devices").unwrap_or("").split(',');
+        let devices: Vec<_> = devices
+            .map(|id| if id.trim() == old { new } else { id })
+            .collect();
+        attrs.set("devices", &devices.join(","));
+    }
+}
+
 /// Removes the levels that match one of the filters `meanings`, using the first filter that matches
 /// any. Returns how many were removed.
 pub fn remove_levels(cib: &mut Cib, meanings: &[Levels]) -> usize {

@@ -32,8 +32,8 @@ pub fn delete(cib: &mut Cib, id: &str) -> EditResult<Vec<String>> {
     Ok(gone)
 }
 
-/// Changes the id of a resource, also in constraints and tags. If the resource is running, the
-/// cluster will stop it under the old id and start it under the new id.
+/// Changes the id of a resource, also in constraints, tags and fencing levels. If the resource is
+/// running, the cluster will stop it under the old id and start it under the new id.
 pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
     Ids::new(cib).take(new)?;
     match find::resource(cib, old)? {
@@ -43,6 +43,7 @@ pub fn rename(cib: &mut Cib, old: &str, new: &str) -> EditResult {
         find::ResourceMut::Bundle(it) => it.attrs.set("id", new),
     }
     constraint::rename(cib, old, new);
+    fencing::rename(cib, old, new);
     for member in cib
         .tags
         .iter_mut()
@@ -459,14 +460,12 @@ pub fn check_exists(cib: &Cib, id: &str) -> EditResult {
 
 /// Returns the ids of a resource and its members; empty if it doesn't exist.
 pub fn inside<'a>(cib: &'a Cib, id: &str) -> Vec<&'a str> {
-    let top = cib
-        .resources
-        .iter()
-        .map(Resource::ids)
-        .find(|all| all.contains(&id));
+    let top = cib.resources.iter().find(|top| top.ids().contains(&id));
     match top {
-        Some(all) if all.first() == Some(&id) => all,
-        Some(all) => all.into_iter().filter(|one| *one == id).collect(),
+        Some(top) if top.attrs().id() == id => top.ids(),
+        // The child of a clone may be a group, which has members of its own.
+        Some(Resource::Clone(clone)) if clone.child.attrs().id() == id => clone.child.ids(),
+        Some(top) => top.ids().into_iter().filter(|part| *part == id).collect(),
         None => Vec::new(),
     }
 }

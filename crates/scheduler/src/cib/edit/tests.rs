@@ -6,7 +6,8 @@ use super::resource::{self, Relocation};
 use super::{
     EditResult, colocation, constraint, defaults, fencing, group, location, order, pairs, property,
 };
-use crate::cib::Cib;
+use crate::cib::{Cib, Clone, Group, Primitive};
+use crate::{Dates, MetaAttributes};
 
 const START: &str = "<cib epoch='3'><configuration><crm_config/><nodes>\
 <node id='1' uname='primary'/><node id='2' uname='secondary'/></nodes><resources>\
@@ -416,4 +417,30 @@ fn all_date_formats_are_accepted() {
         let line = ["ip", "rule", "date", "gt", date];
         location::location(&mut start(), &line, false).expect(date);
     }
+}
+
+#[test]
+fn unmanaging_a_cloned_group_unmanages_its_members() {
+    let group = Group::new("g", [Primitive::new("member", "ocf:p:t")]);
+    let mut cib = Cib::builder()
+        .resource(Clone::new("c", group))
+        .build()
+        .unwrap();
+    resource::set_managed(&mut cib, "g", false, false).unwrap();
+    let meta = MetaAttributes::new(&cib, Dates::At(0));
+    assert_eq!(meta.get("member", "is-managed"), Some("false"));
+}
+
+#[test]
+fn renaming_a_fence_device_renames_it_in_its_levels() {
+    let devices = ["pdu", "pdu2"];
+    let cib = devices.iter().fold(Cib::builder().node("n1"), |cib, id| {
+        cib.resource(Primitive::new(id, "stonith:fence_apc"))
+    });
+    let mut cib = cib.fencing_level("n1", 1, &devices).build().unwrap();
+    resource::rename(&mut cib, "pdu", "left").unwrap();
+    assert_eq!(
+        cib.fencing_topology[0].attrs.get("devices"),
+        Some("left,pdu2")
+    );
 }
