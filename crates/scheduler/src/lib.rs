@@ -28,7 +28,7 @@
 //! manager refuses, have modules called `remote` and `bundle` within the stages.
 //!
 //! **To find out why a resource goes where it goes,** run `ringwright place --why` or read
-//! [`Placement::reasons`]. The table at the top of `assign/mod.rs` names the module behind each
+//! [`Placement::reasons`]. The table at the top of `assign/mod.rs` names the function behind each
 //! [`Cause`].
 //!
 //! **To add a kind of constraint,** expand it in `constraint::expand` into the locations,

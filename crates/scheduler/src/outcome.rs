@@ -17,11 +17,11 @@ impl Graph {
     /// that are [`stuck`](Self::stuck).
     pub fn simulate(&self, cib: &Cib) -> Cib {
         let mut after = cib.clone();
-        let entries = || cib.status.nodes.iter().flat_map(|n| &n.history);
+        let entries = || cib.status.nodes.iter().flat_map(|state| &state.history);
         // New entries must be newer than all existing ones.
         let latest = entries()
-            .flat_map(|h| &h.ops)
-            .filter_map(|o| o.last_rc_change)
+            .flat_map(|record| &record.ops)
+            .filter_map(|entry| entry.last_rc_change)
             .max();
         let moment = latest.unwrap_or(0).saturating_add(1);
         let stuck = self.stuck();
@@ -68,12 +68,15 @@ fn node_state<'c>(cib: &'c mut Cib, node: &str) -> &'c mut NodeState {
     let id = cib
         .nodes
         .iter()
-        .find(|n| n.attrs.get("uname") == Some(node))
-        .map_or_else(|| node.to_string(), |n| n.attrs.id().to_string());
+        .find(|element| element.attrs.get("uname") == Some(node))
+        .map_or_else(
+            || node.to_string(),
+            |element| element.attrs.id().to_string(),
+        );
     let nodes = &mut cib.status.nodes;
     let found = nodes
         .iter()
-        .position(|n| n.attrs.get("uname") == Some(node) || n.attrs.id() == id);
+        .position(|state| state.attrs.get("uname") == Some(node) || state.attrs.id() == id);
     let place = found.unwrap_or_else(|| {
         let mut attrs = Attrs::default();
         attrs.set("id", &id);
@@ -102,8 +105,13 @@ fn execute(cib: &mut Cib, step: &Step, moment: i64) {
     let found = state
         .history
         .iter()
-        .position(|h| h.id == *recorded_id)
-        .or_else(|| state.history.iter().position(|h| h.id == *history));
+        .position(|record| record.id == *recorded_id)
+        .or_else(|| {
+            state
+                .history
+                .iter()
+                .position(|record| record.id == *history)
+        });
     let place = found.unwrap_or_else(|| {
         let (class, provider, kind) = step.agent.clone().expect("of a primitive");
         state.history.push(Arc::new(HistoryResource {
@@ -118,14 +126,18 @@ fn execute(cib: &mut Cib, step: &Step, moment: i64) {
     });
     // Call ids are counted within one history record. If the resource has several records on this
     // node, start again from 1.
-    let named = |h: &&Arc<HistoryResource>| h.id == state.history[place].id;
-    let one = state.history.iter().filter(named).nth(1).is_none();
+    let named = |record: &&Arc<HistoryResource>| record.id == state.history[place].id;
+    let is_only = state.history.iter().filter(named).nth(1).is_none();
     let ops = &mut Arc::make_mut(&mut state.history[place]).ops;
-    let last = ops.iter().filter(|_| one).map(|o| o.call_id).max();
-    let entry = entry(step, history, last.unwrap_or(0).max(0) + 1, moment);
-    match ops.iter().position(|o| o.id == entry.id) {
-        Some(old) => ops[old] = entry,
-        None => ops.push(entry),
+    let last = ops
+        .iter()
+        .filter(|_| is_only)
+        .map(|entry| entry.call_id)
+        .max();
+    let recorded = entry(step, history, last.unwrap_or(0).max(0) + 1, moment);
+    match ops.iter().position(|entry| entry.id == recorded.id) {
+        Some(old) => ops[old] = recorded,
+        None => ops.push(recorded),
     }
 }
 
@@ -141,7 +153,7 @@ fn entry(step: &Step, history: &Text, call: i32, moment: i64) -> HistoryEntry {
     } else {
         format!("{history}_last_0")
     };
-    let text = |s: &str| Text::from(s);
+    let text = |text: &str| Text::from(text);
     HistoryEntry {
         id: text(&id),
         operation: text(task),

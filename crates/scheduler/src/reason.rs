@@ -26,6 +26,8 @@ pub struct ScoreEntry {
 
 /// One change to a resource's score on a node.
 ///
+/// What leaves a score as it is, such as a preference for a banned node, has no entry.
+///
 /// Applied in order, the changes for a resource and node yield the final score. The initial score
 /// is 0; with `symmetric-cluster=false`, a node initially has no score and isn't a candidate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +85,7 @@ pub enum Cause {
         primary: Text,
     },
     /// Another resource is colocated with this one, so that its preferences are taken into account.
+    /// They include the preferences of its own dependents, which aren't named.
     DependentPreference {
         /// The constraint; `None` between members of a group or parts of a bundle.
         constraint: Option<Text>,

@@ -127,10 +127,7 @@ pub(crate) fn changes(
 fn fencing(cluster: &Cluster<'_>, actions: &Actions) -> Vec<Change> {
     let change = |id: ActionId| {
         let action = &actions[id];
-        let method = action
-            .fence_method
-            .as_deref()
-            .filter(|_| !action.optional)?;
+        let method = action.fence_method.as_deref()?;
         Some(Change {
             verb: Verb::Fence,
             resource: method.into(),
@@ -142,7 +139,8 @@ fn fencing(cluster: &Cluster<'_>, actions: &Actions) -> Vec<Change> {
             reason: actions.reason_text(cluster, id),
         })
     };
-    actions.ids().filter_map(change).collect()
+    let required = actions.ids().filter(|id| !actions[*id].optional);
+    required.filter_map(change).collect()
 }
 
 /// Summarizes the actions of one primitive.

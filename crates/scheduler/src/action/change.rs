@@ -51,11 +51,10 @@ pub(super) fn compare_histories(mut builder: ActionBuilder<'_>) {
 /// known after the assignment.
 pub(super) fn compare_connections(mut builder: ActionBuilder<'_>, assignment: &Assignment<'_>) {
     let cluster = builder.cluster;
-    for &history in cluster
-        .histories
-        .iter()
-        .filter(|_| cluster.has_remote_nodes)
-    {
+    if !cluster.has_remote_nodes {
+        return;
+    }
+    for &history in &cluster.histories {
         if cluster.awaits_host(history.resource) && builder.status[history.node].is_available() {
             compare(&mut builder, history, Some(assignment));
         }

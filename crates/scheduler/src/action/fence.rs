@@ -36,7 +36,7 @@ impl Planner<'_> {
                     dc_down = Some(fence);
                     continue;
                 }
-                if let Some(&previous) = fences.last().filter(|_| is_serial) {
+                if is_serial && let Some(&previous) = fences.last() {
                     self.actions.link(previous, fence, OrderFlags::OPTIONAL);
                 }
                 fences.push(fence);
@@ -155,7 +155,7 @@ impl Planner<'_> {
                 actions.link(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
             }
             let whole = cluster.outermost_group_or_clone(resource);
-            if let Some(stop) = actions.newest(whole, &Task::Stop, None).filter(|_| waits) {
+            if waits && let Some(stop) = actions.newest(whole, &Task::Stop, None) {
                 actions.link(fence, stop, OrderFlags::EVEN_IF_CONTAINED);
             }
         }

@@ -158,7 +158,9 @@ impl Implied<'_> {
         for &member in &config.children {
             self.add(member);
             self.order_within_group(group, member, previous.is_none());
-            if let Some(previous) = previous.filter(|_| config.group_options().ordered) {
+            if config.group_options().ordered
+                && let Some(previous) = previous
+            {
                 self.order_after_member(previous, member);
                 // The previous member isn't running, so the chain of stops has a gap. Bridge it.
                 if let Some(earlier) = last_running.filter(|earlier| *earlier != previous)
@@ -276,7 +278,7 @@ impl Implied<'_> {
             actions.order((instance, Promote), (clone, Promoted), OPTIONAL);
             actions.order((clone, Demote), (instance, Demote), BEGINS);
             actions.order((instance, Demote), (clone, Demoted), COMPLETES);
-            if let Some(previous) = previous.filter(|_| is_ordered) {
+            if is_ordered && let Some(previous) = previous {
                 actions.order((previous, Promote), (instance, Promote), OPTIONAL);
                 actions.order((instance, Demote), (previous, Demote), OPTIONAL);
             }

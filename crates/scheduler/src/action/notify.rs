@@ -152,10 +152,12 @@ impl Notifier<'_> {
     /// Notifies an instance of starts or promotions. An instance that is already running is
     /// notified before and after; an instance that starts itself is only notified after.
     fn notify_of_arrival(&mut self, primitive: ResourceId, assignment: &Assignment<'_>) {
-        let will_run = self.status[primitive].next_role != Role::Stopped;
-        let Some(node) = assignment.node(primitive).filter(|_| will_run) else {
+        let Some(node) = assignment.node(primitive) else {
             return;
         };
+        if self.status[primitive].next_role == Role::Stopped {
+            return;
+        }
         let start = self.actions.newest(primitive, &Task::Start, None);
         if *self.task != Task::Start || start.is_none_or(|start| self.actions[start].optional) {
             self.notify(primitive, node, NotifyPhase::Pre);

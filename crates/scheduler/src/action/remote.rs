@@ -39,8 +39,10 @@ impl Planner<'_> {
             if cluster[resource].is_connection() && action.task == Task::ClearFailCount {
                 self.actions
                     .order(id, (resource, Task::Start), OrderFlags::OPTIONAL);
-            } else if let Some(node) = action.node.filter(|node| cluster[*node].is_remote())
-                && let Some(connection) = cluster[node].connection.filter(|_| !action.pseudo)
+            } else if !action.pseudo
+                && let Some(node) = action.node
+                && cluster[node].is_remote()
+                && let Some(connection) = cluster[node].connection
             {
                 if action.task == Task::Start {
                     self.delay_stops_elsewhere(resource, node, connection);
@@ -250,9 +252,11 @@ impl Planner<'_> {
         ) {
             (Some(stop), _) => {
                 // If the stop is only implied by the fencing of the host, wait for that fencing.
-                let first = match actions[stop].node.filter(|_| actions[stop].pseudo) {
-                    Some(host) => fencing(cluster, actions, host, &cluster.config.fence_method),
-                    None => stop,
+                let first = match actions[stop].node {
+                    Some(host) if actions[stop].pseudo => {
+                        fencing(cluster, actions, host, &cluster.config.fence_method)
+                    }
+                    _ => stop,
                 };
                 actions.link(
                     first,

@@ -100,10 +100,10 @@ impl Assigner<'_, '_> {
     /// Returns the resource whose role counts in a colocation. For a bundle's container, that is
     /// the resource inside.
     pub(super) fn role_holder(&self, resource: ResourceId) -> ResourceId {
-        let inner = self.cluster.inner_instance(resource);
-        inner
-            .filter(|_| self.cluster.release.containers_have_roles())
-            .unwrap_or(resource)
+        match self.cluster.inner_instance(resource) {
+            Some(inner) if self.cluster.release.containers_have_roles() => inner,
+            _ => resource,
+        }
     }
 
     /// Returns true if `part` inherits the bundle's colocations. The containers always do, and the

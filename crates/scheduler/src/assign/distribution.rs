@@ -49,9 +49,8 @@ pub(super) fn distribute(
     };
     let mut left = max;
     for &instance in instances {
-        if let Some(node) = distribution
-            .node_to_keep(instance, share)
-            .filter(|_| left > 0)
+        if left > 0
+            && let Some(node) = distribution.node_to_keep(instance, share)
         {
             let is_kept = if instances_stay {
                 distribution.keep(instance, node, left)

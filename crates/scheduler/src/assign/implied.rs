@@ -42,7 +42,9 @@ impl Assigner<'_, '_> {
                 let mut previous = None;
                 for &child in &config.children {
                     self.add_implied(child);
-                    if let Some(previous) = previous.filter(|_| config.group_options().colocated) {
+                    if config.group_options().colocated
+                        && let Some(previous) = previous
+                    {
                         self.add_colocation(Colocation {
                             influence: cluster[child].critical,
                             ..Colocation::implied(child, previous)

@@ -3,18 +3,20 @@
 //! Each resource has a table of scores, one per allowed node. The node with the highest score wins,
 //! and a node with a negative score is never used. A primitive's scores come about in this order:
 //!
-//! | Part of the score | [`Cause`] | Module |
-//! |---|---|---|
-//! | failures in the history | `Failure`, `OnFail` | `state::read::history`, in stage 1 |
-//! | tickets, locks, locations, health | `Ticket`, `Location`, … | `initial` |
-//! | stickiness, fail counts | `Stickiness`, `MigrationThreshold` | `initial` |
-//! | the limits of its clone | `CloneMax`, `CloneNodeMax` | `distribution` |
-//! | where its primaries were placed | `ColocatedWith` | `colocation` |
-//! | what its dependents prefer | `DependentPreference` | `preferences` |
-//! | lack of capacity | `Capacity` | `utilization` |
+//! | Function | Its [`Cause`]s |
+//! |---|---|
+//! | `state::read`, in stage 1 | `Node`, `Failure`, `OnFail`, `MultipleActive`, `Orphan` |
+//! | `initial::initial_scores` | `Ticket`, `ShutdownLock`, `Location`, `Health`, `Stickiness`, |
+//! | | `MigrationThreshold`, `Discovery` |
+//! | `implied::add_implied_constraints` | `Container` |
+//! | `promotable::add_promotion_scores` | `Promotion` |
+//! | `distribution::distribute` | `Unavailable`, `Clone`, `CloneMax`, `CloneNodeMax` |
+//! | `primitive::follow_primary` | `ColocatedWith` |
+//! | `preferences::add_dependent` | `DependentPreference` |
+//! | `primitive::limit_next_role` | `Stopped` |
+//! | `utilization::ban_full_nodes` | `Capacity` |
 //!
-//! `Assigner::assign_primitive` in the module `primitive` applies the last three, and then has the
-//! module `pick` choose the node.
+//! `pick::choose` then takes the best node, as ranked by `Assignment::compare_nodes`.
 
 mod assignment;
 mod bundle;

@@ -128,9 +128,8 @@ impl<'c> Assigner<'_, 'c> {
         }
         // Also add the dependents of the last member, which include the group's own dependents once
         // the group is being assigned.
-        if let Some(&last) = members
-            .last()
-            .filter(|_| self.status.has_usable_node(table))
+        if self.status.has_usable_node(table)
+            && let Some(&last) = members.last()
         {
             self.add_indirect_preferences(last, table, merge);
         }

@@ -69,9 +69,8 @@ impl<'w> Assigner<'w, '_> {
         let (cluster, status) = (self.cluster, &self.status[primitive]);
         // Anonymous instances share a name, so the score belongs to the instance that runs on the
         // node. If none does, it applies to all once any has been probed there.
-        if let Some(clone) = cluster
-            .clone_of(primitive)
-            .filter(|_| !cluster[primitive].unique)
+        if !cluster[primitive].unique
+            && let Some(clone) = cluster.clone_of(primitive)
         {
             let name = |id: ResourceId| strip_instance_number(&cluster[id].id);
             let mut peers = self.assignment.primitives(clone);
@@ -221,7 +220,9 @@ impl<'w> Assigner<'w, '_> {
         self.progress[clone].choosing_roles = true;
         for &instance in instances.iter() {
             let rank = self.progress[instance].promotion_rank;
-            if let Some(node) = self.assignment.single_node(instance).filter(|_| rank >= 0) {
+            if rank >= 0
+                && let Some(node) = self.assignment.single_node(instance)
+            {
                 self.scores_mut(clone).add(node, rank);
             }
         }

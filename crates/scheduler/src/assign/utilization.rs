@@ -144,7 +144,7 @@ impl Assigner<'_, '_> {
                 let is_counted = counted
                     .iter()
                     .any(|id| self.cluster.is_inside(*id, resource));
-                if let Some(&first) = children.first().filter(|_| !is_counted) {
+                if !is_counted && let Some(&first) = children.first() {
                     self.add_needs(first, counted, needs);
                 }
             }

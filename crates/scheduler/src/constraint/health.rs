@@ -15,7 +15,10 @@ use crate::state::{Cluster, Discovery, Role};
 pub(super) fn locations(cluster: &Cluster<'_>) -> Vec<Location> {
     let health = &cluster.config.health;
     let mut locations = Vec::new();
-    for node in cluster.nodes.ids().filter(|_| health.enabled) {
+    if !health.enabled {
+        return locations;
+    }
+    for node in cluster.nodes.ids() {
         let attributes = cluster[node].attributes.iter();
         let sum = attributes
             .filter(|(name, _)| name.starts_with("#health"))

@@ -177,7 +177,9 @@ impl Orders<'_> {
         } else {
             self.add(first, then, flags);
         }
-        if let Some((first, then)) = inverse.filter(|_| self.direction == Direction::Forward) {
+        if self.direction == Direction::Forward
+            && let Some((first, then)) = inverse
+        {
             let flags = flags_of(self.kind, &first.1, Direction::Inverse);
             self.add(first, then, flags | if_restarts(OrderFlags::REQUIRES_FIRST));
         }
@@ -223,7 +225,7 @@ impl Orders<'_> {
             }
         }
         let has_inverse = is_sequential && self.direction == Direction::Forward;
-        if let Some(undo) = task.inverse().filter(|_| has_inverse) {
+        if has_inverse && let Some(undo) = task.inverse() {
             let flags = flags_of(kind, &undo, Direction::Inverse);
             for pair in members.windows(2) {
                 self.add((pair[1], undo.clone()), (pair[0], undo.clone()), flags);

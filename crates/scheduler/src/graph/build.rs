@@ -156,9 +156,11 @@ impl Builder<'_> {
         match flags {
             OrderFlags::FREES_CAPACITY => {
                 // Capacity is needed where the resource will run, and `migrate_to` runs elsewhere.
-                let node = match then.resource.filter(|_| then.task == Task::MigrateTo) {
-                    Some(resource) => self.assignment.node(resource),
-                    None => then.node,
+                let node = match then.resource {
+                    Some(resource) if then.task == Task::MigrateTo => {
+                        self.assignment.node(resource)
+                    }
+                    _ => then.node,
                 };
                 first.node == node && !first.optional
             }

@@ -13,9 +13,12 @@ impl Propagator<'_, '_> {
     pub(super) fn block_dependents_of(&mut self, id: ActionId) {
         let (cluster, action) = (self.cluster, &self.actions[id]);
         let is_blocked = !action.runnable && matches!(action.task, Task::Start | Task::Promote);
-        let Some(primary) = action.resource.filter(|_| is_blocked) else {
+        if !is_blocked {
             return;
-        };
+        }
+        let primary = action
+            .resource
+            .expect("only a resource is started or promoted");
         let whole = cluster.top_parent(primary);
         let colocations = &self.assignment.mandatory_dependents[whole];
         let is_exempt =

@@ -53,9 +53,11 @@ impl Propagator<'_, '_> {
                 // Containers only start and stop. All else is done by the resource inside.
                 let task = self.actions[id].task.of_part();
                 let is_inner = matches!(task, Task::Promote | Task::Demote | Task::Notify);
-                match cluster.inner_clone(resource).filter(|_| is_inner) {
-                    Some(clone) => self.derive_from_instances(id, &cluster[clone].children, node),
-                    None => self.derive_from_instances(id, &cluster.containers(resource), node),
+                match cluster.inner_clone(resource) {
+                    Some(clone) if is_inner => {
+                        self.derive_from_instances(id, &cluster[clone].children, node)
+                    }
+                    _ => self.derive_from_instances(id, &cluster.containers(resource), node),
                 }
             }
         }

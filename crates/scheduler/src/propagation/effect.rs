@@ -216,7 +216,10 @@ impl Propagator<'_, '_> {
     /// Applies a one-way ordering: if `first` can't run, `then` is blocked.
     fn apply_asymmetrical(&mut self, first: ActionId, then: ActionId) {
         let action = &self.actions[then];
-        let Some(resource) = action.resource.filter(|_| !self.actions[first].runnable) else {
+        if self.actions[first].runnable {
+            return;
+        }
+        let Some(resource) = action.resource else {
             return;
         };
         // Blocking what has already happened would stop a resource that may keep running.

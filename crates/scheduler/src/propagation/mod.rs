@@ -279,13 +279,12 @@ impl Propagator<'_, '_> {
 
     /// Makes `first` optional if `then` is required. Returns true if that is a change.
     fn cancel(&mut self, first: ActionId, then: ActionId) -> bool {
-        let Some(resource) = self.actions[first]
-            .resource
-            .filter(|_| !self.actions[then].optional)
-        else {
+        if self.actions[then].optional {
             return false;
-        };
-        if self.actions[first].task == Task::ReloadAgent {
+        }
+        if self.actions[first].task == Task::ReloadAgent
+            && let Some(resource) = self.actions[first].resource
+        {
             self.actions.reloading.remove(&resource);
         }
         !core::mem::replace(&mut self.actions[first].optional, true)
@@ -300,10 +299,7 @@ impl Propagator<'_, '_> {
         if action.notify.is_some() || cluster.lineage(waiting).any(|id| id == whole) {
             return None;
         }
-        let done = action
-            .task
-            .completion()
-            .filter(|_| action.task != Task::Notify)?;
+        let done = action.task.completion()?;
         // With notifications, the task is only complete once all instances have been told.
         let completion = if cluster[whole].notify && cluster[whole].is_collective() {
             let key = NotifyKey {

@@ -56,12 +56,10 @@ impl Probes<'_> {
     /// starting, because the clone may be active on that node.
     fn block_inactive_instances(&mut self, probe: ActionId) {
         let (cluster, action) = (self.cluster, &self.actions[probe]);
-        let Some(probed) = action
-            .resource
-            .filter(|_| action.is_probe() && !action.runnable)
-        else {
+        if !action.is_probe() || action.runnable {
             return;
-        };
+        }
+        let probed = action.resource.expect("only a resource is probed");
         let clone = cluster.outermost_group_or_clone(probed);
         if !cluster[clone].is_clone() {
             return;
@@ -125,9 +123,8 @@ impl Probes<'_> {
             let Action { resource, task, .. } = &actions[id];
             if let Some(other) =
                 resource.filter(|other| cluster[*other].is_primitive() && *other != probed)
-                && let Some(undo) = task
-                    .inverse()
-                    .filter(|_| matches!(task, Task::Start | Task::Promote))
+                && matches!(task, Task::Start | Task::Promote)
+                && let Some(undo) = task.inverse()
             {
                 // A pseudo action only stands for a fencing, which no probe can make unnecessary.
                 let undone = actions.one_time(other, &undo).into_iter();

@@ -63,9 +63,8 @@ impl Invocation<'_> {
                 .unwrap_or(DEFAULT_TIMEOUT_MS.into());
             values.insert("CRM_meta_timeout".into(), timeout_ms.to_string().into());
         }
-        if let Some(host) = self
-            .container_host
-            .filter(|_| cluster.awaits_host(resource))
+        if cluster.awaits_host(resource)
+            && let Some(host) = self.container_host
         {
             values.insert("addr".into(), cluster[host].name.clone());
         }

@@ -40,9 +40,10 @@ impl Cluster<'_> {
     /// If a resource runs in a container that is a node of its own, returns the connection to that
     /// node. The meta attribute `container` may name either the container or that connection.
     pub(crate) fn connection_around(&self, resource: ResourceId) -> Option<ResourceId> {
-        let container = self[resource].nesting.container;
-        let container = container.filter(|_| !self[resource].is_connection())?;
-        if self[container].is_connection() {
+        let container = self[resource].nesting.container?;
+        if self[resource].is_connection() {
+            None
+        } else if self[container].is_connection() {
             Some(container)
         } else {
             self.guest_connection(container)

@@ -200,10 +200,13 @@ impl Scores {
         step: &'static str,
         id: ResourceId,
     ) {
-        // `crm_simulate` shows no scores of orphans.
-        let Some(record) = self.record.as_mut().filter(|_| !cluster[id].orphan) else {
+        let Some(record) = &mut self.record else {
             return;
         };
+        // `crm_simulate` shows no scores of orphans.
+        if cluster[id].orphan {
+            return;
+        }
         let entries = self.tables[id].iter().map(|(node, score)| ScoreEntry {
             step,
             resource: cluster[id].id.clone(),

@@ -110,7 +110,7 @@ impl<'a> StatusReader<'_, 'a> {
                 inactive = self.named_within(instance, base);
             }
         }
-        inactive.filter(|_| !is_duplicate)
+        if is_duplicate { None } else { inactive }
     }
 
     fn active_or_pending_nodes(&self, instance: ResourceId) -> Vec<NodeId> {

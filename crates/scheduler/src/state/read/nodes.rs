@@ -136,7 +136,9 @@ impl<'r, 'a> StatusReader<'r, 'a> {
         context.merge(&mut transient, &state.transient, None);
         node.attributes.extend(transient);
         let capacity = self.cluster.cib.status.capacity.get(state.attrs.id());
-        if let Some(sets) = capacity.filter(|_| self.cluster.release.capacity_may_be_transient()) {
+        if self.cluster.release.capacity_may_be_transient()
+            && let Some(sets) = capacity
+        {
             for (name, amount) in amounts(&context, sets) {
                 node.capacity.entry(name).or_insert(amount);
             }
