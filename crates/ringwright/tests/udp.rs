@@ -117,3 +117,27 @@ async fn an_old_error_report_does_not_keep_a_socket_busy() {
         () = ready(()) => {}
     }
 }
+
+#[tokio::test]
+async fn a_datagram_to_the_sending_port_does_not_keep_a_socket_busy() {
+    if lacks_multicast() {
+        return;
+    }
+    let cluster = LoopbackCluster::of_test(39);
+    let udp = cluster.multicast(1);
+    let mut socket = udp.clone().bind().await.unwrap();
+    let stranger = std::net::UdpSocket::bind((cluster.address(2), 0)).unwrap();
+    stranger
+        .send_to(b"a port scan", (cluster.address(1), udp.port - 1))
+        .unwrap();
+
+    let mut batch = Batch::new();
+    let woken = timeout(TIME_LIMIT, socket.receive(&mut batch)).await;
+    woken.expect("the datagram arrives").unwrap();
+    assert!(batch.is_empty());
+    tokio::select! {
+        biased;
+        _ = socket.receive(&mut batch) => panic!("there is nothing to receive"),
+        () = ready(()) => {}
+    }
+}

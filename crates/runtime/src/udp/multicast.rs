@@ -79,7 +79,12 @@ impl Multicast {
                 biased;
                 ready = self.group.ready() => ready?,
                 ready = self.token.ready() => ready?,
-                ready = self.sender.ready() => ready?,
+                ready = self.sender.ready() => {
+                    ready?;
+                    // Only error reports are expected there. A stray datagram that stayed unread
+                    // would keep the socket ready forever.
+                    self.sender.drain();
+                }
             }
             self.token.receive(|token, _| {
                 self.tokens.push(token);
