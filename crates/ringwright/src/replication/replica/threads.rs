@@ -123,11 +123,11 @@ impl Threads {
 pub(super) struct SnapshotJobs {
     threads: Threads,
     /// The thread of the jobs that haven't ended, each of which keeps this reference alive.
-    current: Weak<Shards>,
+    current: Weak<ThreadLoad>,
 }
 
 /// Counts as one replica's load on a snapshot thread.
-struct Shards(Arc<mpsc::Sender<Call>>);
+struct ThreadLoad(Arc<mpsc::Sender<Call>>);
 
 impl SnapshotJobs {
     pub(super) fn new(threads: Threads) -> Self {
@@ -145,7 +145,7 @@ impl SnapshotJobs {
         let assignment = self
             .current
             .upgrade()
-            .or_else(|| Some(Arc::new(Shards(self.threads.snapshot_thread()?))))?;
+            .or_else(|| Some(Arc::new(ThreadLoad(self.threads.snapshot_thread()?))))?;
         self.current = Arc::downgrade(&assignment);
         // The thread runs as long as it has a sender.
         Some(move |call: Call| {
