@@ -1,6 +1,5 @@
 //! Faults that are harsher than the swarm schedules. A run only has to stay safe and to recover.
-//! Each test prints how long the recoveries took, for the table of known failures in
-//! docs/internals/testing.md.
+//! Each test prints how long the recoveries took, for docs/known-limits.md.
 
 use std::time::Duration;
 

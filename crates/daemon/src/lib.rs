@@ -7,6 +7,21 @@
 //! of corosync's libraries (`ipc`), reloading, logging, the watchdog, and systemd's notifications.
 //! These all run as tasks on the main thread, which also runs the ring, so calls that may block go
 //! through `blocking`.
+//!
+//! # Modules
+//!
+//! The module `server` answers the `ringwright` command. The module `ipc` answers clients that were
+//! written for corosync, such as Pacemaker. Both read the same `map`, which is corosync's key-value
+//! store cmap.
+//!
+//! ```text
+//! program ──► libqb: Requests ──► ipc/server ──► a session of its service: cmap, cfg, cpg, quorum, votequorum ──► node
+//!         ◄── libqb: Events   ◄── ipc/outbox ◄── ipc/dispatch: the node's feed, in one order for all sessions ◄────┘
+//! ```
+//!
+//! The daemon accesses shared-memory rings through file descriptors, and lets the kernel change
+//! their semaphores. So nothing that a client does to its files, not even truncating them, can harm
+//! the daemon.
 
 mod answers;
 mod attributes;

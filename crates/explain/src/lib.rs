@@ -9,6 +9,20 @@
 //!
 //! The module `causes` is the catalogue of what these observations may mean. The module `report`
 //! handles the command line and prints the answers.
+//!
+//! # Modules
+//!
+//! ```text
+//! cause ← {logs, evidence, simulate} ← causes ← report
+//! claim ← answer ← causes
+//! ```
+//!
+//! The module `logs` reads logs and tools' output, `evidence` a capture or a journal, and
+//! `simulate` runs a corosync.conf under faults. `causes` is the one catalogue: each row says where
+//! a cause shows. Trouble in a running ring is weighed: `view` arranges an incident, `clues` finds
+//! observations in it, `suspects` gives them weights, and `weigh` adds them up. A rule returns a
+//! `Claim` with the kind of its evidence. Only `answer::ranking` turns claims into answers, and
+//! decides how sure each is. `report` asks the sources, and prints text, JSON or a page.
 
 mod answer;
 mod cause;

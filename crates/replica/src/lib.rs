@@ -27,6 +27,46 @@
 //!
 //! The replica never calls the program. It returns committed commands as [`Output::Apply`], which
 //! any thread may carry out, and goes on storing and acknowledging entries meanwhile.
+//!
+//! # Modules
+//!
+//! ```text
+//! format ← {sessions, log, election, peers ← {stream ← links, probes}} ← following ← shared ← replica
+//! ```
+//!
+//! * `batch`: commands that share a message and an entry. `sessions`: each command is applied once.
+//!   `log`: what is stored, and whether it is sound, damaged or a copy. `voter`: which disk has
+//!   which node's vote. `founding`: when empty logs may begin. `election`: which log the next term
+//!   starts from. `apply`: a batch of committed commands, which the caller runs on its state.
+//! * `peers`: one record for each other node, which the coordinator lends to all its replicas.
+//!   `stream` and `links`: reliable messages over that record's window. `probes`: whether the
+//!   sequencer is gone or slow. `lease`: the leases for local reads. `archive`: replaced entries
+//!   for members that catch up. `backlog`: admission control. `shared`: the log, the links and the
+//!   members, on which all parts of a replica work.
+//! * `replica`: passes each input to a part that owns its state. `Elector` agrees on a log,
+//!   `Sequencer` orders and commits entries, `Follower` stores them, `CatchUp` and `Donor` transfer
+//!   what a log lacks, `Applier` feeds the state and has it saved, `Monitor` judges the other
+//!   members, and `Health` this member. A part that needs a new term or a new log returns a
+//!   `Transition`, which `changing` carries out.
+//! * `format`: every stored or sent type, and the layouts of the files. The registry's types are in
+//!   `cluster/format.rs`.
+//!
+//! Replication (`docs/internals/replication.md`) explains the protocol. Its terms begin without the
+//! ring, because the ring needs seconds to exclude a paused node, and that node may be the
+//! sequencer.
+//!
+//! The leases and the search for addresses don't read the peers' records. A lease may only count
+//! the grants that it has asked for, and a peer without an address has no record.
+//!
+//! `crates/ringwright/src/replication/replica` has the files (`log`, `snapshots`, `backup`,
+//! `open`), the program's traits (`state`) and the callers' `handle`. `hosted` carries out one
+//! replica's outputs in the node's loop, `worker` is the task that holds the program's state, and
+//! `jobs` run on other threads.
+//!
+//! The resource manager doesn't keep its configuration in a replica, because a replica needs a
+//! majority of known disks. The manager has to work in every partition that votequorum calls
+//! quorate. That may be a single ringwright node among corosync nodes, a node with a quorum device,
+//! or the last node under `last_man_standing`.
 #![no_std]
 #![warn(clippy::missing_errors_doc)]
 #![cfg_attr(doctest, doc = include_str!("../README.md"))]

@@ -48,6 +48,31 @@
 //! }
 //! assert_eq!(delivered, ["hello", "hello"]);
 //! ```
+//!
+//! # Modules
+//!
+//! ```text
+//! wire ← {ring, group, sync, quorum} ← engine
+//! wire ← detector ← ring
+//! ```
+//!
+//! * `wire`: the frame formats, one file per frame. A frame that was decoded is encoded to the same
+//!   bytes again.
+//! * `ring`: the single-ring protocol, one file per phase (`gather`, `commit`, `recovery`,
+//!   `operational`), each with its own state. `context` holds the state that all phases share,
+//!   `circulation` handles the token's visits, and `operational/sender_lease` decides who may send
+//!   between visits. What a node sends to itself is looped back inside the process.
+//! * `detector`: all that a node knows about its peers. It takes the ring's observations and
+//!   returns verdicts, by one rule in each file of `detector/rules` (see
+//!   `docs/internals/detector.md`). It shares `timing`, `lists` and `event` with the ring.
+//! * `group`: `send_queue` packs waiting messages into packets when the token arrives, `reassembly`
+//!   reassembles them, `process` tracks process groups.
+//! * `sync`: barriers at which the members' services exchange their state, in one order, after each
+//!   configuration.
+//! * `quorum`: votequorum, which counts the votes. `quorum/mod.rs` begins with a table of its
+//!   files.
+//! * `engine`: the only module that knows the others. It passes each input to the module concerned,
+//!   then lets all of them react to each other's outputs until nothing changes (`Engine::settle`).
 #![no_std]
 #![warn(clippy::missing_errors_doc)]
 

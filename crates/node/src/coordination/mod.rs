@@ -14,6 +14,27 @@
 //! [`Output`]s, and goes on acknowledging entries and renewing leases until the results come back
 //! as [`Input`]s. A [`Node`](crate::Node) connects it to its ring. The exhaustive check
 //! connects it to a model of the ring.
+//!
+//! # Modules
+//!
+//! ```text
+//! the program's runtime      │ the node's thread                                      │ other threads
+//! handles ── requests ──────►│ loop ─► Node ─► Coordinator ─► replicas, registry,     │
+//! worker  ◄─ batches, reads ─│  ▲                                leases               │
+//! heartbeat ────────────────►│  └── datagrams, time, results    records, snapshots ──►│ files
+//! ```
+//!
+//! * `instance`: one replica with its process group. `calls`: the calls that wait for it, and their
+//!   deadlines.
+//! * `cluster`: the replica that holds the registry, this process's lease, the founding of the
+//!   cluster, and the detection of a program that hangs.
+//! * `io`: the inputs and outputs. Its datagrams bypass the ring; their header is in
+//!   `crates/node/src/direct.rs`.
+//!
+//! The coordinator never calls the program and touches no file, so it goes on acknowledging entries
+//! and renewing leases while either is slow. With replication, knet's pings carry the identities of
+//! disk and cluster (`crates/node/src/knet/identity.rs`), so a retired disk or another cluster gets
+//! no link.
 
 mod calls;
 mod cluster;

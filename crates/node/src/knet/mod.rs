@@ -74,6 +74,26 @@
 //! # Limits
 //! 8 links, 384 nodes, messages of 64 KiB; 32 partly received messages and 256 datagrams in flight
 //! for each node.
+//!
+//! # Modules
+//!
+//! ```text
+//! packet, crypto, compress ← {mtu, fragment, seen, round_trip} ← replay_protection ← link ← policy ← host ← protocol
+//! ```
+//!
+//! * `packet`: the formats. `crypto`: `suite` lists ciphers and hashes, a `Provider` computes them,
+//!   `Slots` holds the credentials in use.
+//! * `link` decides by pings whether a link works, and `round_trip` says when their answers are
+//!   late. `mtu` finds the maximum packet size, and `policy` chooses the links that a message
+//!   takes.
+//! * `host` is another node with its links. Its messages are checked against replay attacks
+//!   (`replay_protection`), reassembled (`fragment`) and deduplicated (`seen`).
+//! * `protocol`: the state machine `Knet`. kronosnet (`docs/operating/knet.md`) lists the protocol
+//!   and the deviations.
+//!
+//! `crates/runtime/src/knet` has its sockets: `ports` binds one for each link while the link's
+//! address exists. A journal records between the links and the stack, so it has the messages
+//! decrypted and reassembled.
 
 pub mod compress;
 mod config;
