@@ -75,7 +75,7 @@ use plan::state::Planning;
 use sync::context::{Clock, Context, ListedNodes};
 use sync::message::PartialMessages;
 use sync::outbox::Effects;
-use sync::pending_changes::{Callers, ChangeProgress};
+use sync::pending_changes::{ChangeProgress, PendingChanges};
 use sync::ring::RingState;
 use sync::storing::Storage;
 
@@ -132,7 +132,7 @@ pub struct Manager {
     /// Messages and outputs that the caller has yet to take.
     out: Effects,
     /// The changes that callers on this node are waiting for.
-    callers: Callers,
+    callers: PendingChanges,
     /// How far this node has got with writing the configuration to its disk.
     storage: Storage,
     /// The state of this node's departure, once [`Manager::leave`] was called.
@@ -221,7 +221,7 @@ impl Manager {
             },
             parts: PartialMessages::default(),
             out: Effects::default(),
-            callers: Callers::default(),
+            callers: PendingChanges::default(),
             storage: Storage::new(stored, now),
             leaving: None,
             shared,

@@ -354,7 +354,7 @@ impl Manager {
             now: self.cx.unix_seconds(),
             lease: self.lease_policy.announced.clone(),
             lease_min: self.lease_policy.lengths.fast,
-            own: self.own.clone(),
+            status: self.own.clone(),
             in_flight: self
                 .local
                 .in_flight()
@@ -375,8 +375,8 @@ impl Manager {
             self.on_message(from, message);
             return;
         }
-        let why = match Message::feature_of_hello(bytes) {
-            Some(feature) if feature > PROTOCOL_VERSION => {
+        let why = match Message::hello_version(bytes) {
+            Some(version) if version > PROTOCOL_VERSION => {
                 // This node can't take part with newer members. It stops its resources, and the
                 // other members continue without it.
                 self.planning.transition = None;

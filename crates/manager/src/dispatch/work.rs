@@ -123,7 +123,7 @@ impl Manager {
         if let Some(leaving) = &mut self.leaving {
             leaving.finish();
         }
-        self.callers.refuse_all(&mut self.out);
+        self.callers.fail_all(&mut self.out);
     }
 
     /// Plans, starts and outputs everything that can be done now.

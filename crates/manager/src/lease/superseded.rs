@@ -27,7 +27,7 @@ pub(crate) fn superseded(
     let runs_elsewhere = |id: &&str| {
         let is_start = |(of, what): &(String, _)| of == id && *what == Operation::Start;
         let runs = |other: &Hello| {
-            let history = other.own.resources.get(*id);
+            let history = other.status.resources.get(*id);
             history.is_some_and(|history| history.digest_if_running().is_some())
                 || other.in_flight.values().flatten().any(is_start)
         };
@@ -44,7 +44,7 @@ pub(crate) fn superseded(
     let is_leased = |id: &&str| {
         shared.members_lease().is_some() && config.resource_kinds().leased.contains(*id)
     };
-    let histories = hello.own.resources.iter();
+    let histories = hello.status.resources.iter();
     let active = histories.filter(|(_, history)| history.counts_as_active());
     let held = active.map(|(id, _)| id.as_str()).filter(is_leased);
     let moved = held.filter(runs_elsewhere).filter(is_single);

@@ -93,7 +93,13 @@ impl OwnLeasePolicy {
             .nodes
             .get(&node)
             .filter(|_| hello.last_quorate_ring == 0);
-        let may_be_left = |id: &&String| hello.own.resources.get(*id).is_none_or(History::may_hold);
+        let may_be_left = |id: &&String| {
+            hello
+                .status
+                .resources
+                .get(*id)
+                .is_none_or(History::may_hold)
+        };
         let left = before
             .into_iter()
             .flat_map(|status| &status.unleased)

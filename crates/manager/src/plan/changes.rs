@@ -24,8 +24,8 @@ use crate::support::refusals;
 use crate::sync::context::Context;
 use crate::sync::message::Message;
 use crate::sync::outbox::Effects;
-use crate::sync::pending_changes::{Callers, ChangeProgress, PendingChange};
-use crate::{Change, ChangeError, NodeId};
+use crate::sync::pending_changes::{ChangeProgress, PendingChange, PendingChanges};
+use crate::{Change, ChangeError, NodeId, Output};
 
 /// The maximum number of changes on one node that may be waiting for an answer.
 const CHANGES_MAX: usize = 64;
@@ -40,7 +40,7 @@ pub(crate) struct ChangeHandler<'a> {
     /// The state that changes apply to.
     pub(crate) shared: &'a mut SharedState,
     /// The callers that wait for an answer.
-    pub(crate) callers: &'a mut Callers,
+    pub(crate) callers: &'a mut PendingChanges,
     /// The output queues, which take the changes and the answers.
     pub(crate) out: &'a mut Effects,
 }
@@ -62,7 +62,10 @@ impl ChangeHandler<'_> {
             self.check(&change)
         };
         if let Some(refused) = refused {
-            self.callers.answer(self.out, id, Err(refused));
+            // This change isn't pending. An entry with its id belongs to an earlier change, which
+            // still needs its own answer.
+            let result = Err(refused);
+            self.out.push(Output::Changed { id, result });
             return;
         }
         // Quorum may be about to arrive, so the change is kept and sent later.

@@ -111,8 +111,8 @@ pub enum ChangeError {
         /// The members that haven't stored the change.
         nodes: Vec<NodeId>,
     },
-    /// The change was made, but the membership changed before all members had stored it. It may
-    /// persist or be lost.
+    /// The change was sent or made, but the membership changed or this node left before all members
+    /// had stored it. It may persist or be lost.
     #[error("this node was cut off before all members had stored the change: it may be lost")]
     Lost,
     /// This node is leaving the cluster.

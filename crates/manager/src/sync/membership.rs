@@ -95,7 +95,7 @@ impl View {
 
     /// Returns the lowest and the highest protocol version in the members' `Hello` messages.
     pub(crate) fn protocol_versions(&self) -> (u32, u32) {
-        let features = self.hellos.values().map(|hello| hello.own.feature);
+        let features = self.hellos.values().map(|hello| hello.status.feature);
         let low = features.clone().min().unwrap_or(PROTOCOL_VERSION);
         (low, features.max().unwrap_or(PROTOCOL_VERSION))
     }
@@ -162,7 +162,7 @@ impl View {
         // If the membership never settled, the node's `Hello` is more recent than its status in the
         // shared state.
         if let Some(hello) = self.hellos.get(&node).filter(|_| !self.settled) {
-            held.extend(hello.own.possibly_held().map(ToString::to_string));
+            held.extend(hello.status.possibly_held().map(ToString::to_string));
             held.extend(hello.in_flight.values().filter_map(resource));
         }
         held
@@ -177,7 +177,7 @@ impl View {
     ) {
         let dc = self.id.members.first().copied();
         for (node, hello) in &self.hellos {
-            let mut status = hello.own.clone();
+            let mut status = hello.status.clone();
             status.unleased = unleased_of(shared, *node, hello);
             status.presence = Presence::Member;
             for (resource, history) in &status.resources {

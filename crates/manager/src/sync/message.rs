@@ -33,6 +33,8 @@ const FIRST: u8 = 2;
 const MORE: u8 = 1;
 /// Maximum length of a reassembled message, in bytes.
 const WHOLE_MAX: usize = 64 << 20;
+/// The position of [`Message::Hello`] among the variants, in every version of the protocol.
+const HELLO_VARIANT: u32 = 0;
 
 /// A membership of the group, as seen by one of its members. Messages from another membership are
 /// ignored.
@@ -89,7 +91,9 @@ pub(crate) struct Hello {
     pub(crate) lease: LeasePolicy,
     /// The shortest lease that an option may set for this member.
     pub(crate) lease_min: Duration,
-    pub(crate) own: NodeStatus,
+    // The snapshots in journals store the names of fields.
+    #[serde(rename = "own")]
+    pub(crate) status: NodeStatus,
     /// The actions and fencings that the member is running, by attempt id.
     pub(crate) in_flight: BTreeMap<u64, InFlight>,
     /// How many agents the member runs at once; 0 if it doesn't say.
@@ -104,6 +108,8 @@ pub(crate) struct Hello {
 }
 
 /// A message from one manager to all members of the group, including the sender.
+///
+/// A variant is encoded as its position, so the order is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Message {
     /// The sender's first message in a new membership.
@@ -191,13 +197,15 @@ impl Message {
     }
 
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
+        // Any version is accepted, because members with different versions share a group during an
+        // upgrade. A later version can append fields and variants without breaking the others.
         codec::decode::<(u32, Self)>(bytes).map(|(_, message)| message)
     }
 
     /// Returns the protocol version of a `Hello`, even if the rest of the message can't be decoded.
-    pub(crate) fn feature_of_hello(bytes: &[u8]) -> Option<u32> {
-        let (feature, variant): (u32, u32) = codec::decode(bytes)?;
-        (variant == 0).then_some(feature)
+    pub(crate) fn hello_version(bytes: &[u8]) -> Option<u32> {
+        let (version, variant): (u32, u32) = codec::decode(bytes)?;
+        (variant == HELLO_VARIANT).then_some(version)
     }
 
     /// Splits the message for the ring. The first byte of each part holds the flags `FIRST` and
@@ -210,7 +218,8 @@ impl Message {
             let end = whole.len().min(start + PART_MAX);
             let mut part = Vec::with_capacity(1 + end - start);
             let first = if index == 0 { FIRST } else { 0 };
-            part.push(first | u8::from(index + 1 < count));
+            let more = if index + 1 < count { MORE } else { 0 };
+            part.push(first | more);
             part.extend_from_slice(&whole[start..end]);
             part.into()
         })
@@ -225,17 +234,21 @@ pub(crate) struct PartialMessages(BTreeMap<NodeId, Vec<u8>>);
 impl PartialMessages {
     /// Adds a part. Returns the whole message after the last part; `None` before that, or on error.
     pub(crate) fn push(&mut self, from: NodeId, part: &[u8]) -> Option<Vec<u8>> {
-        let (kind, part) = part.split_first()?;
-        let mut whole = self.0.remove(&from).unwrap_or_default();
-        if *kind & FIRST != 0 {
+        let (flags, part) = part.split_first()?;
+        let earlier = self.0.remove(&from);
+        let mut whole = if flags & FIRST != 0 {
             // An incomplete earlier message is dropped.
-            whole.clear();
-        }
+            Vec::new()
+        } else {
+            // The beginning is missing if the message was too long, or if this node has joined
+            // since. The rest would be misread as a message.
+            earlier?
+        };
         if whole.len() + part.len() > WHOLE_MAX {
             return None;
         }
         whole.extend_from_slice(part);
-        if *kind & MORE == 0 {
+        if flags & MORE == 0 {
             return Some(whole);
         }
         self.0.insert(from, whole);
@@ -302,7 +315,7 @@ mod tests {
             now: 1_700_000_000,
             lease: policy(),
             lease_min: Duration::from_secs(2),
-            own: NodeStatus::new("primary", PROTOCOL_VERSION),
+            status: NodeStatus::new("primary", PROTOCOL_VERSION),
             in_flight: BTreeMap::from([
                 (7, Some(("ClusterIP".to_string(), Operation::Stop))),
                 (8, None),
@@ -390,11 +403,8 @@ mod tests {
             .map(|message| alloc::format!("{:x}\n", Bytes::from(message.encode())));
         insta::assert_snapshot!(lines.collect::<String>());
         let hello = messages()[1].encode();
-        assert_eq!(
-            Message::feature_of_hello(&hello[..2]),
-            Some(PROTOCOL_VERSION)
-        );
-        assert_eq!(Message::feature_of_hello(&messages()[0].encode()), None);
+        assert_eq!(Message::hello_version(&hello[..2]), Some(PROTOCOL_VERSION));
+        assert_eq!(Message::hello_version(&messages()[0].encode()), None);
     }
 
     #[test]
@@ -426,5 +436,14 @@ mod tests {
             assert_eq!(parts.push(b, &part), Some(tick.encode()));
         }
         assert_eq!(parts.push(a, &cut[2]), Some(message.encode()));
+    }
+
+    #[test]
+    fn parts_without_their_beginning_are_dropped() {
+        let mut parts = PartialMessages::default();
+        // These bytes would pass for the `Hello` of a newer version.
+        assert_eq!(parts.push(NodeId(1), &[MORE, 99]), None);
+        assert_eq!(parts.push(NodeId(1), &[0, 0]), None);
+        assert_eq!(parts.push(NodeId(1), &[FIRST, 7]), Some(vec![7]));
     }
 }

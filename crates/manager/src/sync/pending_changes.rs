@@ -46,15 +46,15 @@ pub(crate) enum ChangeProgress {
     },
 }
 
-/// The callers on this node that wait for an answer to a change.
+/// The changes for which callers on this node await an answer.
 #[derive(Debug, Default)]
 #[cfg_attr(feature = "snapshot", derive(serde::Serialize, serde::Deserialize))]
-pub(crate) struct Callers {
+pub(crate) struct PendingChanges {
     /// Each caller's change, by the id that the caller gave it.
     pub(crate) pending: BTreeMap<u64, PendingChange>,
 }
 
-impl Callers {
+impl PendingChanges {
     /// Answers the client that waits for the change `id`.
     pub(crate) fn answer(
         &mut self,
@@ -68,8 +68,8 @@ impl Callers {
 
     /// Notes how far a change has got, if a caller waits for it.
     pub(crate) fn set_progress(&mut self, id: u64, progress: ChangeProgress) {
-        if let Some(asked) = self.pending.get_mut(&id) {
-            asked.progress = progress;
+        if let Some(pending) = self.pending.get_mut(&id) {
+            pending.progress = progress;
         }
     }
 
@@ -77,9 +77,9 @@ impl Callers {
     /// membership.
     pub(crate) fn clear_outbox(&mut self, out: &mut Effects) {
         out.outbox = Outbox::default();
-        for asked in self.pending.values_mut() {
-            if asked.progress == ChangeProgress::Queued {
-                asked.progress = ChangeProgress::ToResend;
+        for pending in self.pending.values_mut() {
+            if pending.progress == ChangeProgress::Queued {
+                pending.progress = ChangeProgress::ToResend;
             }
         }
     }
@@ -87,19 +87,19 @@ impl Callers {
     /// Sends the changes that are due to be sent again, or refuses them if the partition has no
     /// quorum and expects none.
     pub(crate) fn resend_changes(&mut self, cx: &Context, shared: &SharedState, out: &mut Effects) {
-        let is_again = |progress: &ChangeProgress| *progress == ChangeProgress::ToResend;
-        let again = self
+        let to_resend: Vec<_> = self
             .pending
             .iter()
-            .filter(|(_, asked)| is_again(&asked.progress));
-        let again: Vec<_> = again
-            .map(|(id, asked)| (*id, asked.change.clone()))
+            .filter(|(_, pending)| pending.progress == ChangeProgress::ToResend)
+            .map(|(id, pending)| (*id, pending.change.clone()))
             .collect();
-        for (id, change) in again {
+        for (id, change) in to_resend {
             if cx.accepts_change(shared, &change) {
                 self.set_progress(id, ChangeProgress::Queued);
                 out.send(&Message::Change { id, change });
-            } else if !cx.defers_changes() {
+            } else if cx.defers_changes() {
+                // Quorum may be about to arrive, so the change waits for the next call.
+            } else {
                 self.answer(out, id, Err(ChangeError::NoQuorum));
             }
         }
@@ -108,23 +108,76 @@ impl Callers {
     /// Fails the changes that were applied here but not stored by all members, because another
     /// partition's state may replace them.
     pub(crate) fn fail_lost_changes(&mut self, out: &mut Effects) {
-        let is_made =
-            |progress: &ChangeProgress| matches!(progress, ChangeProgress::Applied { .. });
-        let made = self
+        let applied: Vec<_> = self
             .pending
             .iter()
-            .filter(|(_, asked)| is_made(&asked.progress));
-        let made: Vec<_> = made.map(|(id, _)| *id).collect();
-        for id in made {
+            .filter(|(_, pending)| matches!(pending.progress, ChangeProgress::Applied { .. }))
+            .map(|(id, _)| *id)
+            .collect();
+        for id in applied {
             self.answer(out, id, Err(ChangeError::Lost));
         }
     }
 
     /// Answers all callers, since this node leaves the ring.
-    pub(crate) fn refuse_all(&mut self, out: &mut Effects) {
-        let waiting: Vec<_> = self.pending.keys().copied().collect();
-        for id in waiting {
-            self.answer(out, id, Err(ChangeError::Leaving));
+    pub(crate) fn fail_all(&mut self, out: &mut Effects) {
+        for (id, pending) in core::mem::take(&mut self.pending) {
+            let result = Err(match pending.progress {
+                ChangeProgress::ToResend => ChangeError::Leaving,
+                // The other members may apply or keep these. A queued change stays in the outbox,
+                // from which the ring may still take it.
+                ChangeProgress::Queued | ChangeProgress::Sent | ChangeProgress::Applied { .. } => {
+                    ChangeError::Lost
+                }
+            });
+            out.push(Output::Changed { id, result });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_totem::ring::timing::Timing;
+
+    use super::*;
+    use crate::{Input, Manager, NodeId, Nodelist, Settings};
+
+    /// Submits a change under each id, leaves with the first at `progress`, and returns errors.
+    fn errors_until_left(ids: &[u64], progress: ChangeProgress) -> Vec<ChangeError> {
+        let (mut nodes, now) = (Nodelist::default(), Instant::ZERO);
+        nodes.add(NodeId(1), "node1", ["10.0.0.1".parse().unwrap()]);
+        let mut manager = Manager::new(Settings::default(), NodeId(1), nodes, &Timing::new(1), now);
+        for &id in ids {
+            let (resource, node) = (None, None);
+            let change = Change::Cleanup { resource, node };
+            manager.handle_input(now, Input::Change { id, change });
+        }
+        manager.callers.set_progress(ids[0], progress);
+        manager.finish_leaving();
+        core::iter::from_fn(|| manager.poll_output())
+            .filter_map(|output| match output {
+                Output::Changed { result, .. } => result.err(),
+                _ => None,
+            })
+            .collect()
+    }
+
+    #[test]
+    fn leaving_only_refuses_changes_that_cannot_take_effect() {
+        let errors = |progress| errors_until_left(&[7], progress);
+        assert_eq!(errors(ChangeProgress::ToResend), [ChangeError::Leaving]);
+        assert_eq!(errors(ChangeProgress::Sent), [ChangeError::Lost]);
+    }
+
+    #[test]
+    fn a_duplicate_id_leaves_the_first_change_pending() {
+        let errors = errors_until_left(&[7, 7], ChangeProgress::ToResend);
+        assert!(
+            matches!(
+                errors[..],
+                [ChangeError::TooMany { .. }, ChangeError::Leaving]
+            ),
+            "{errors:?}"
+        );
     }
 }

@@ -10,7 +10,7 @@ use core::time::Duration;
 use super::context::Context;
 use super::message::Message;
 use super::outbox::Effects;
-use super::pending_changes::{Callers, ChangeProgress};
+use super::pending_changes::{ChangeProgress, PendingChanges};
 use crate::config::stored_cib::{CibVersion, ConfigMark};
 use crate::io::Output;
 use crate::shared::SharedState;
@@ -106,15 +106,15 @@ impl Storage {
     }
 }
 
-impl Callers {
+impl PendingChanges {
     /// Answers the clients whose change all members have stored by now.
     pub(crate) fn on_stored(&mut self, cx: &Context, out: &mut Effects) {
         let is_stored = |term, version: CibVersion| {
             let view = cx.view.as_ref();
             view.is_some_and(|view| view.is_stored((term, version.epochs())))
         };
-        let made = self.applied();
-        let stored = made.filter(|(_, term, version, _)| is_stored(*term, *version));
+        let applied = self.applied();
+        let stored = applied.filter(|(_, term, version, _)| is_stored(*term, *version));
         let stored: Vec<_> = stored.map(|(id, _, version, _)| (id, version)).collect();
         for (id, version) in stored {
             self.answer(out, id, Ok(version));
@@ -124,8 +124,8 @@ impl Callers {
     /// Changes that were applied but not answered yet, with their term and version, and when they
     /// were applied.
     fn applied(&self) -> impl Iterator<Item = (u64, u64, CibVersion, Instant)> + '_ {
-        let asked = self.pending.iter();
-        asked.filter_map(|(id, asked)| match asked.progress {
+        let changes = self.pending.iter();
+        changes.filter_map(|(id, pending)| match pending.progress {
             ChangeProgress::Applied { term, version, at } => Some((*id, term, version, at)),
             _ => None,
         })
