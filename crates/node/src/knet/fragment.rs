@@ -42,7 +42,6 @@ struct PartialMessage {
     arrived: [u64; 4],
     /// Length of all fragments but the last; 0 until one of them has arrived.
     len: usize,
-    /// The last fragment.
     last: Vec<u8>,
     /// All other fragments, each at its offset.
     message: Vec<u8>,

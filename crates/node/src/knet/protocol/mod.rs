@@ -53,7 +53,7 @@ pub struct Knet {
     /// The [number](crate::knet::packet::Data::number) of the last message sent.
     number: u32,
     /// Payload bytes in each packet of a message.
-    payload: usize,
+    payload_len: usize,
     /// When the next timeout is wanted. It is never later than the earliest deadline.
     wake: Instant,
     /// The encrypted datagrams of the message that is being sent.
@@ -93,7 +93,7 @@ impl Knet {
             number: u32::from(slots.random().max(1)) << 16,
             outbox: Outbox::new(config.me, slots),
             hosts: PeerHosts::default(),
-            payload: 0,
+            payload_len: 0,
             wake: now,
             datagrams: Vec::new(),
             resent: Resent::default(),
@@ -270,7 +270,7 @@ impl Knet {
             .chain(relay_routes.map(|(_, route)| route.payload))
             .min();
         let least = mtu::payload_min(self.outbox.slots.suite());
-        self.payload = payload.unwrap_or(least).max(least).into();
+        self.payload_len = payload.unwrap_or(least).max(least).into();
     }
 
     fn reconfigure(&mut self, now: Instant, config: Config) -> Result<(), Rejected> {

@@ -15,7 +15,7 @@ use crate::knet::{PacketType, Rejected};
 
 /// After this many messages, an extra ping goes to all nodes. It keeps the nodes that receive none
 /// of these messages up to date with the sequence number.
-const EXTRA_PING: u16 = 8191;
+const MESSAGES_PER_EXTRA_PING: u16 = 8191;
 /// The offset of the type in a Totem frame.
 const FRAME_TYPE: usize = 3;
 
@@ -44,25 +44,20 @@ impl Knet {
         }
         self.outbox.stats.sent += 1;
         self.assign_number(now);
-        let (number, copy) = self.number_for(to, message);
+        let (number, retransmissions) = self.number_for(to, message);
         self.encrypt_message(number, to, message);
-        // A full queue drops the end of a burst. So each message starts with another destination,
-        // and each retransmission with another fragment.
-        let fragments = self.datagrams.len();
-        let place = match (fragments, copy) {
-            (1, _) if message.len() < self.payload / 2 => 0,
-            (_, 0) => rotating_index(self.seq(), hosts.len()) * fragments,
-            _ => rotating_index(copy, hosts.len() * fragments),
-        };
-        self.datagrams.rotate_left(place % fragments);
+        let (first_host, first_fragment) =
+            self.start_of_burst(message.len(), retransmissions, hosts.len());
+        self.datagrams.rotate_left(first_fragment);
         let is_ordered = message[FRAME_TYPE] == Kind::Mcast.number();
-        let first = hosts.start + place / fragments;
+        let first = hosts.start + first_host;
         for index in (first..hosts.end).chain(hosts.start..first) {
             let uses_relay = self.uses_relay(now, index);
             let host = &mut self.hosts[index];
-            // The node may accept both copies, and libknet can't tell that they are one message.
-            // corosync counts each copy of a token as an idle rotation, so it would hold the token
-            // before the other members know that they have to ask for it.
+            // Skip the links of a recovering node that gets the message through a relay. It may
+            // accept both copies, and libknet can't tell that they are one message. corosync counts
+            // each copy of a token as an idle rotation, so it would hold the token before the other
+            // members know that they have to ask for it.
             let links = if uses_relay && host.is_recovering(now) {
                 LinkSet::default()
             } else {
@@ -73,7 +68,7 @@ impl Knet {
             }
             self.wake = self.wake.min(host.next_ping(links, now));
             if uses_relay {
-                for data in fragments_of(number, to, message, self.payload) {
+                for data in fragments_of(number, to, message, self.payload_len) {
                     self.send_through_relay(now, index, data, |packet| {
                         fill_in_target(packet, &data, to);
                     });
@@ -83,12 +78,29 @@ impl Knet {
         Ok(())
     }
 
+    /// Returns the indices of the destination and of the fragment to send first. A full queue drops
+    /// the end of a burst, so the start varies, and the loss doesn't always hit the same datagram.
+    fn start_of_burst(&self, len: usize, retransmissions: u16, hosts: usize) -> (usize, usize) {
+        let fragments = self.datagrams.len();
+        if fragments == 1 && len < self.payload_len / 2 {
+            // Short datagrams hardly fill a queue. Half a packet is only a rough limit for "short".
+            (0, 0)
+        } else if retransmissions == 0 {
+            (rotating_index(self.seq(), hosts), 0)
+        } else {
+            // The receivers collect fragments across copies, so the first fragment varies too.
+            let datagram = rotating_index(retransmissions, hosts * fragments);
+            (datagram / fragments, datagram % fragments)
+        }
+    }
+
     /// Returns the knet number for a message, and the number of its earlier copies. Among
     /// ringwright's nodes, a retransmission keeps the number of its earlier copies.
     fn number_for(&mut self, to: Target, message: &[u8]) -> (u32, u16) {
+        // An unreachable host gets no copy, so it doesn't matter whether it runs libknet.
         let is_ours = |host: &PeerHost| host.numbers.is_checked() || !host.is_reachable();
-        if to == Target::All && message.len() > self.payload && self.hosts.iter().all(is_ours) {
-            self.resent.number(message, self.payload, self.number)
+        if to == Target::All && message.len() > self.payload_len && self.hosts.iter().all(is_ours) {
+            self.resent.number(message, self.payload_len, self.number)
         } else {
             (self.number, 0)
         }
@@ -97,7 +109,7 @@ impl Knet {
     pub(super) fn assign_number(&mut self, now: Instant) {
         self.number = next(self.number);
         let seq = self.seq();
-        if seq.is_multiple_of(EXTRA_PING) {
+        if seq.is_multiple_of(MESSAGES_PER_EXTRA_PING) {
             for link in self.hosts.iter_mut().flat_map(|host| &mut host.links) {
                 self.outbox.ping(now, link, seq, false);
             }
@@ -107,7 +119,7 @@ impl Knet {
     /// Splits a message into packets and encrypts them.
     fn encrypt_message(&mut self, number: u32, to: Target, message: &[u8]) {
         self.datagrams.clear();
-        let fragments = fragments_of(number, to, message, self.payload);
+        let fragments = fragments_of(number, to, message, self.payload_len);
         let patch = |packet: &mut [u8], data: &Data<'_>| fill_in_target(packet, data, to);
         self.datagrams
             .extend(self.outbox.encrypt_fragments(fragments, patch));
@@ -121,18 +133,18 @@ fn rotating_index(turn: u16, len: usize) -> usize {
     (usize::from(turn.wrapping_mul(40_503)) * len) >> 16
 }
 
-/// Splits a message into fragments of `payload` bytes.
+/// Splits a message into fragments of `payload_len` bytes.
 fn fragments_of(
     number: u32,
     to: Target,
     message: &[u8],
-    payload: usize,
+    payload_len: usize,
 ) -> impl Iterator<Item = Data<'_>> {
     let (epoch, seq) = split_number(number);
-    let fragments = u8::try_from(message.len().div_ceil(payload))
+    let fragments = u8::try_from(message.len().div_ceil(payload_len))
         .expect("at most 255 fragments, even with the smallest MTU");
     (1..=fragments)
-        .zip(message.chunks(payload))
+        .zip(message.chunks(payload_len))
         .map(move |(fragment, payload)| Data {
             seq,
             epoch,
