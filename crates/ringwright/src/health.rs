@@ -3,6 +3,8 @@
 
 use std::fmt::Write;
 
+use ringwright_runtime::Gauge;
+
 use crate::Ended;
 use crate::Node;
 #[cfg(feature = "replication")]
@@ -74,7 +76,7 @@ impl Node {
         expect(
             clippy::unused_self,
             clippy::unnecessary_wraps,
-            reason = "there are none"
+            reason = "without resources, nothing can fail"
         )
     )]
     pub(crate) fn check_resources(&self) -> Result<(), ReadinessError> {
@@ -87,8 +89,8 @@ impl Node {
         Ok(())
     }
 
-    /// Returns this node's metrics in the text format of Prometheus. All are gauges, and the
-    /// `metrics` facade gets them too, except the first. Cancel safe.
+    /// Returns this node's metrics in the text format of Prometheus. All are gauges. The `metrics`
+    /// facade gets all of them except `ringwright_ready`. Cancel safe.
     ///
     /// | name | value |
     /// |---|---|
@@ -104,16 +106,24 @@ impl Node {
 
     pub(crate) fn metrics_page(&self, is_ready: bool) -> String {
         let mut page = String::new();
-        let ready = ("ringwright_ready", "1 if this node can serve clients now.");
+        let ready = Gauge {
+            name: "ringwright_ready",
+            help: "1 if this node can serve clients now.",
+            resource: None,
+            value: is_ready.into(),
+        };
         let gauges = self.runtime.news().gauges(self.me());
-        let mut last = "";
-        for ((name, help), resource, value) in
-            [(ready, None, is_ready.into())].into_iter().chain(gauges)
-        {
-            if std::mem::replace(&mut last, name) != name {
+        let mut last_name = "";
+        for gauge in [ready].into_iter().chain(gauges) {
+            let (name, help, value) = (gauge.name, gauge.help, gauge.value);
+            if name != last_name {
                 let _ = writeln!(page, "# HELP {name} {help}\n# TYPE {name} gauge");
+                last_name = name;
             }
-            let label = resource.map(|name| format!("{{resource=\"{name}\"}}"));
+            // A resource's name has only letters, digits, `-`, `_` and `.`, so it needs no escapes.
+            let label = gauge
+                .resource
+                .map(|name| format!("{{resource=\"{name}\"}}"));
             let _ = writeln!(page, "{name}{} {value}", label.unwrap_or_default());
         }
         page

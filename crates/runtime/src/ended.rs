@@ -40,10 +40,10 @@ pub enum Ended {
     /// The node had to leave while the ring's state could not be stored: its peers were not
     /// notified.
     #[error("the node stopped: cannot store the ring's state: {0}")]
-    Store(#[source] Arc<io::Error>),
+    Store(Arc<io::Error>),
     /// The node can't start with its configuration.
     #[error("the node cannot start: {0}")]
-    Config(#[source] ConfigError),
+    Config(ConfigError),
     /// The loop was aborted: its runtime is gone, or it panicked, which is a bug.
     #[error("the node was aborted")]
     Aborted,

@@ -299,7 +299,6 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
 
 /// A task from [`spawn`].
 struct Task<T: 'static> {
-    /// The task's work.
     future: BoxFuture<'static, T>,
     /// In a simulation, the result of [`SimulatedMachine::count_task`], and the machine.
     host: Option<(Arc<()>, Arc<dyn SimulatedMachine>)>,

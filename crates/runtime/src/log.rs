@@ -23,37 +23,45 @@ use crate::repeats::{Repeats, Summary};
 /// How many lines of one kind are logged before further lines are only summarised, for events that
 /// a peer or a resource can cause any number of times.
 const REPEATABLE_LINES: u32 = 1;
-/// The limit on log lines for events that follow a change in the cluster.
+/// The same limit for events that follow a change in the cluster. It is high enough to show a few
+/// changes in a row in full.
 const CHANGE_LINES: u32 = 20;
+/// The same limit for events that a change causes only once or twice, or that have a kind for each
+/// node or resource.
+const DETAIL_LINES: u32 = 5;
 
 /// How long a node that has just started may lack quorum without a warning. Its peers may be
 /// starting too.
 const FIRST_QUORUM_PATIENCE: Duration = Duration::from_secs(20);
-/// The time after a wait for the disk in which the ring notices that it has stood still.
+/// A pause that the ring reports within this time after the first write to the disk is attributed
+/// to that write.
 const NOTICE_TIME: Duration = Duration::from_millis(100);
 
 /// How an event is logged: its level, and the limit for similar events.
 struct Style {
     level: Level,
-    /// The name of the event's kind. Events of the same kind are summarised together. It is empty
-    /// if every event is logged.
+    /// `None` if every event is logged.
+    limit: Option<Limit>,
+}
+
+struct Limit {
+    /// Events of the same kind and level are summarised together. A peer must not be able to make
+    /// up kinds, since each takes memory and gets lines of its own.
     kind: String,
     /// How many events of this kind are logged in full before the rest are summarised.
     full_lines: u32,
 }
 
 impl Style {
-    fn new(level: Level, kind: impl Display, free: u32) -> Self {
-        Self {
-            level,
-            kind: kind.to_string(),
-            full_lines: free,
-        }
+    fn new(level: Level, kind: impl Display, full_lines: u32) -> Self {
+        let kind = kind.to_string();
+        let limit = Some(Limit { kind, full_lines });
+        Self { level, limit }
     }
 
     /// Logs an event however often it occurs.
     fn always(level: Level) -> Self {
-        Self::new(level, "", u32::MAX)
+        Self { level, limit: None }
     }
 }
 
@@ -66,7 +74,7 @@ pub(crate) struct Log {
     loss: LossMeter,
     /// False until the node has had quorum, or has waited for it too long.
     expects_quorum: bool,
-    /// Until then: since when the node lacks quorum, and the last line that says so.
+    /// While no quorum is expected yet: when the wait for it began, and the last line about it.
     first_wait: Option<(Instant, String)>,
     /// When the node had stored its first ring sequence number.
     first_stored_at: Option<Instant>,
@@ -87,46 +95,45 @@ impl Log {
     }
 
     pub(crate) fn event(&mut self, event: &Event) {
-        if let Some(mut style) = style(event) {
-            match event {
-                Event::Quorum { quorate: true, .. } => {
-                    (self.expects_quorum, self.first_wait) = (true, None);
-                }
-                // Every node starts alone, so that alone is no reason for a warning.
-                Event::Quorum { .. } if !self.expects_quorum => {
-                    style.level = Level::INFO;
-                    let since = self.first_wait.take().map(|(since, _)| since);
-                    self.first_wait = Some((since.unwrap_or_else(Instant::now), event.to_string()));
-                }
-                Event::QuorumNotice(Notice::Waiting { .. }) if !self.expects_quorum => {
-                    style.level = Level::INFO;
-                }
-                // Every start waits for the disk, before any peer could miss this node.
-                Event::Ring(ring::Event::Paused)
-                    if self
-                        .first_stored_at
-                        .is_some_and(|at| at.elapsed() < NOTICE_TIME) =>
-                {
-                    style.level = Level::INFO;
-                }
-                _ => {}
+        let Some(mut style) = style(event) else {
+            return debug!("{event}");
+        };
+        match event {
+            Event::Quorum { quorate: true, .. } => {
+                (self.expects_quorum, self.first_wait) = (true, None);
             }
-            self.write(style, event.to_string());
-        } else {
-            debug!("{event}");
+            // Every node starts alone, so that alone is no reason for a warning.
+            Event::Quorum { .. } if !self.expects_quorum => {
+                style.level = Level::INFO;
+                let since = self.first_wait.take().map(|(since, _)| since);
+                self.first_wait = Some((since.unwrap_or_else(Instant::now), event.to_string()));
+            }
+            Event::QuorumNotice(Notice::Waiting { .. }) if !self.expects_quorum => {
+                style.level = Level::INFO;
+            }
+            // Every start waits for the disk, before any peer could miss this node.
+            Event::Ring(ring::Event::Paused)
+                if self
+                    .first_stored_at
+                    .is_some_and(|at| at.elapsed() < NOTICE_TIME) =>
+            {
+                style.level = Level::INFO;
+            }
+            _ => {}
         }
+        self.write(style, event.to_string());
     }
 
     fn write(&mut self, style: Style, text: String) {
-        let Style {
-            level,
-            kind,
-            full_lines: free,
-        } = style;
-        if free == u32::MAX {
+        let level = style.level;
+        let Some(Limit { kind, full_lines }) = style.limit else {
             return write(level, &text);
-        }
-        let line = self.repeats.take(Instant::now(), kind, free, (level, text));
+        };
+        // A summary has the level of its last line, so it would hide warnings among other lines.
+        let kind = format!("{level} {kind}");
+        let line = self
+            .repeats
+            .admit(Instant::now(), kind, full_lines, (level, text));
         if let Some((level, text)) = line {
             write(level, &text);
         }
@@ -139,7 +146,10 @@ impl Log {
             self.expects_quorum = true;
             warn!("still waiting for the first quorum: {line}");
         }
-        self.repeats.due(now).into_iter().for_each(write_summary);
+        self.repeats
+            .take_due(now)
+            .into_iter()
+            .for_each(write_summary);
     }
 
     /// Logs the remaining summaries at the end.
@@ -154,12 +164,12 @@ impl Log {
 fn write_summary(summary: Summary<(Level, String)>) {
     let Summary {
         count,
-        time,
+        period,
         last: (level, text),
     } = summary;
     write(
         level,
-        &format!("{count} more like this in {} s: {text}", time.as_secs()),
+        &format!("{count} more like this in {} s: {text}", period.as_secs()),
     );
 }
 
@@ -185,7 +195,9 @@ fn style(event: &Event) -> Option<Style> {
         Event::Quorum { quorate: true, .. } => Style::new(Level::INFO, "quorum", CHANGE_LINES),
         Event::Quorum { .. } => Style::new(Level::WARN, "quorum", CHANGE_LINES),
         Event::QuorumNotice(notice) => {
-            Style::new(Level::WARN, format!("{notice:?}"), CHANGE_LINES / 4)
+            // The fields of a notice are left out, because a peer chooses some of them.
+            let variant = std::mem::discriminant(notice);
+            Style::new(Level::WARN, format!("notice {variant:?}"), DETAIL_LINES)
         }
         Event::ConfigTooOld { .. } | Event::Killed { .. } => Style::always(Level::ERROR),
         Event::Reload { .. } => Style::new(Level::INFO, "reload", CHANGE_LINES),
@@ -209,16 +221,48 @@ fn ring_style(event: &ring::Event) -> Option<Style> {
         E::Gather(_) => Style::new(Level::INFO, event, CHANGE_LINES),
         E::TokenLate(_) => Style::new(Level::WARN, "token late", REPEATABLE_LINES),
         E::Implausible(_) => Style::new(Level::WARN, event, REPEATABLE_LINES),
-        E::FailedToReceive => Style::new(Level::ERROR, "failed to receive", CHANGE_LINES / 4),
-        E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), CHANGE_LINES / 4),
+        E::FailedToReceive => Style::new(Level::ERROR, "failed to receive", DETAIL_LINES),
+        E::Left(node) => Style::new(Level::INFO, format!("goodbye {node}"), DETAIL_LINES),
         E::CannotJoin(node) => Style::new(Level::WARN, format!("apart {node}"), CHANGE_LINES),
         E::Stalled(node, _) => Style::new(Level::WARN, format!("stalled {node}"), CHANGE_LINES),
         E::MembersUnheard(_) => Style::new(Level::WARN, "members unheard", CHANGE_LINES),
         E::MembersHeard => Style::new(Level::INFO, "members heard", CHANGE_LINES),
-        E::Paused => Style::new(Level::WARN, "paused", CHANGE_LINES / 4),
+        E::Paused => Style::new(Level::WARN, "paused", DETAIL_LINES),
         E::Mode(ring::Mode::FastDespite(..), _) => Style::new(Level::WARN, "mode", CHANGE_LINES),
         E::Mode(..) => Style::new(Level::INFO, "mode", CHANGE_LINES),
         E::Renumbered(_) => Style::always(Level::WARN),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use ringwright_totem::NodeId;
+
+    use super::*;
+
+    /// Returns the level and the count of each summary.
+    fn summaries(mut log: Log) -> Vec<(Level, u64)> {
+        let summaries = log.repeats.remaining_summaries(Instant::now());
+        summaries.iter().map(|it| (it.last.0, it.count)).collect()
+    }
+
+    #[test]
+    fn a_peer_cannot_evade_the_limit_by_varying_a_notice() {
+        let mut log = Log::default();
+        for node in 0..DETAIL_LINES + 100 {
+            let (from, node) = (NodeId(2), NodeId(node));
+            log.event(&Event::QuorumNotice(Notice::Impostor { from, node }));
+        }
+        assert_eq!(summaries(log), [(Level::WARN, 100)]);
+    }
+
+    #[test]
+    fn warnings_are_summarised_as_warnings() {
+        let mut log = Log::default();
+        for level in [Level::WARN, Level::WARN, Level::INFO] {
+            log.write(Style::new(level, "quorum", 1), String::new());
+        }
+        assert_eq!(summaries(log), [(Level::WARN, 1)]);
+    }
 }

@@ -30,8 +30,18 @@ impl History {
     }
 }
 
-/// A gauge's name and description, the resource that it is about if any, and its value.
-pub type Gauge = ((&'static str, &'static str), Option<String>, u32);
+/// The current value of a metric.
+#[derive(Clone, Debug)]
+pub struct Gauge {
+    /// The metric's name.
+    pub name: &'static str,
+    /// The metric's description.
+    pub help: &'static str,
+    /// The resource that the value is about, if any.
+    pub resource: Option<String>,
+    /// A count, or 1 for true and 0 for false.
+    pub value: u32,
+}
 
 fn gauges_of_members(members: &Members) -> [Gauge; 3] {
     let count = u32::try_from(members.present.len()).unwrap_or(u32::MAX);
@@ -49,7 +59,12 @@ fn gauges_of_members(members: &Members) -> [Gauge; 3] {
             members.has_failover.into(),
         ),
     ]
-    .map(|(name, help, value)| ((name, help), None, value))
+    .map(|(name, help, value)| Gauge {
+        name,
+        help,
+        resource: None,
+        value,
+    })
 }
 
 #[cfg(feature = "resources")]
@@ -70,18 +85,23 @@ fn gauges_of_placement(me: NodeId, placement: &Placement) -> impl Iterator<Item 
         )
     });
     let all = running.chain(failed);
-    all.map(|(gauge, resource, is_set)| (gauge, Some(resource.clone()), is_set.into()))
+    all.map(|((name, help), resource, is_set)| Gauge {
+        name,
+        help,
+        resource: Some(resource.clone()),
+        value: is_set.into(),
+    })
 }
 
 /// Passes gauges of node `me` to the `metrics` facade.
 fn record(me: u32, gauges: impl IntoIterator<Item = Gauge>) {
-    for ((name, _), resource, value) in gauges {
-        let resource = resource.map(|name| ("resource", name));
+    for gauge in gauges {
+        let resource = gauge.resource.map(|name| ("resource", name));
         let labels: Vec<_> = [("node", me.to_string())]
             .into_iter()
             .chain(resource)
             .collect();
-        metrics::gauge!(name, &labels).set(value);
+        metrics::gauge!(gauge.name, &labels).set(gauge.value);
     }
 }
 
@@ -165,8 +185,9 @@ impl Publisher {
                 let before = self.placement.send_replace(placement.clone());
                 // The facade can't drop the gauges of a withdrawn resource, so they become zero.
                 // The id 0 is no node's, so both gauges of each resource come out as 0.
-                let gone = gauges_of_placement(NodeId(0), &before).filter(|(_, resource, _)| {
-                    resource
+                let gone = gauges_of_placement(NodeId(0), &before).filter(|gauge| {
+                    gauge
+                        .resource
                         .as_ref()
                         .is_some_and(|resource| !placement.resources.contains_key(resource))
                 });

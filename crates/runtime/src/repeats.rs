@@ -6,9 +6,10 @@ use std::time::Duration;
 use ringwright_map::VecMap;
 use tokio::time::Instant;
 
-/// First and last interval after which repeated lines are summarized; the interval doubles each
-/// time.
-const INTERVALS: (Duration, Duration) = (Duration::from_secs(10), Duration::from_mins(10));
+/// The interval after which repeated lines are first summarized. It doubles with each summary.
+const INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// The interval stops doubling here.
+const INTERVAL_MAX: Duration = Duration::from_mins(10);
 
 /// The logged and suppressed lines of one kind.
 #[derive(Debug)]
@@ -38,14 +39,14 @@ impl<L> Default for Repeats<L> {
 pub(crate) struct Summary<L> {
     pub(crate) count: u64,
     /// The time in which they occurred.
-    pub(crate) time: Duration,
+    pub(crate) period: Duration,
     pub(crate) last: L,
 }
 
 impl<L> Repeats<L> {
     /// Returns the line if it is among the first `full_lines` of its kind, and should be logged.
     /// Otherwise counts it and returns `None`.
-    pub(crate) fn take(
+    pub(crate) fn admit(
         &mut self,
         now: Instant,
         kind: String,
@@ -54,7 +55,7 @@ impl<L> Repeats<L> {
     ) -> Option<L> {
         let kind = self.0.entry(kind).or_insert(Kind {
             since: now,
-            interval: INTERVALS.0,
+            interval: INTERVAL_MIN,
             written: 0,
             suppressed: None,
         });
@@ -68,19 +69,23 @@ impl<L> Repeats<L> {
     }
 
     /// Returns the summaries that are due. A kind with no new lines in its interval starts over.
-    pub(crate) fn due(&mut self, now: Instant) -> Vec<Summary<L>> {
+    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<Summary<L>> {
         let mut summaries = Vec::new();
         self.0.retain(|_, kind| {
-            let time = now.saturating_duration_since(kind.since);
-            if time < kind.interval {
+            let period = now.saturating_duration_since(kind.since);
+            if period < kind.interval {
                 return true;
             }
             let Some((count, last)) = kind.suppressed.take() else {
                 return false;
             };
-            summaries.push(Summary { count, time, last });
+            summaries.push(Summary {
+                count,
+                period,
+                last,
+            });
             kind.since = now;
-            kind.interval = (kind.interval * 2).min(INTERVALS.1);
+            kind.interval = (kind.interval * 2).min(INTERVAL_MAX);
             true
         });
         summaries
@@ -91,9 +96,12 @@ impl<L> Repeats<L> {
     pub(crate) fn remaining_summaries(&mut self, now: Instant) -> Vec<Summary<L>> {
         let kinds = std::mem::take(&mut self.0).into_iter();
         let rest = kinds.filter_map(|(_, kind)| {
-            let time = now.saturating_duration_since(kind.since);
-            kind.suppressed
-                .map(|(count, last)| Summary { count, time, last })
+            let period = now.saturating_duration_since(kind.since);
+            kind.suppressed.map(|(count, last)| Summary {
+                count,
+                period,
+                last,
+            })
         });
         rest.collect()
     }
@@ -112,12 +120,12 @@ mod tests {
         let (mut written, mut counted) = (Vec::new(), 0);
         for second in 0..3600_u64 {
             let now = start + Duration::from_secs(second);
-            for summary in repeats.due(now) {
+            for summary in repeats.take_due(now) {
                 written.push(second);
                 counted += summary.count;
             }
             for _ in 0..1000 {
-                if repeats.take(now, "dropped".into(), 1, ()).is_some() {
+                if repeats.admit(now, "dropped".into(), 1, ()).is_some() {
                     written.push(second);
                     counted += 1;
                 }
@@ -140,19 +148,19 @@ mod tests {
         let start = Instant::now();
         let mut repeats = Repeats::default();
         for _ in 0..2 {
-            assert_eq!(repeats.take(start, "a".into(), 2, 1), Some(1));
+            assert_eq!(repeats.admit(start, "a".into(), 2, 1), Some(1));
         }
-        assert_eq!(repeats.take(start, "b".into(), 2, 2), Some(2));
-        assert_eq!(repeats.take(start, "a".into(), 2, 3), None);
-        let later = start + INTERVALS.0;
+        assert_eq!(repeats.admit(start, "b".into(), 2, 2), Some(2));
+        assert_eq!(repeats.admit(start, "a".into(), 2, 3), None);
+        let later = start + INTERVAL_MIN;
         let summary = Summary {
             count: 1,
-            time: INTERVALS.0,
+            period: INTERVAL_MIN,
             last: 3,
         };
-        assert_eq!(repeats.due(later), [summary]);
-        assert_eq!(repeats.take(later, "b".into(), 2, 4), Some(4));
-        assert!(repeats.due(later + INTERVALS.0 * 2).is_empty());
-        assert_eq!(repeats.take(later, "a".into(), 2, 5), Some(5));
+        assert_eq!(repeats.take_due(later), [summary]);
+        assert_eq!(repeats.admit(later, "b".into(), 2, 4), Some(4));
+        assert!(repeats.take_due(later + INTERVAL_MIN * 2).is_empty());
+        assert_eq!(repeats.admit(later, "a".into(), 2, 5), Some(5));
     }
 }

@@ -96,7 +96,6 @@ pub(crate) enum SessionRequest {
     Multicast {
         /// The sending process and its group.
         member: Member,
-        /// The message.
         payload: Payload,
         /// For a long payload, the permit that is released when this request has been handled.
         permit: Option<OwnedSemaphorePermit>,
