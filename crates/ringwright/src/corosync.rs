@@ -110,7 +110,6 @@ impl Conf {
 /// A running node from a corosync.conf, with the calls that only such a node has.
 #[derive(Debug)]
 pub struct Peer {
-    /// The node.
     node: Node,
     /// The ring's events, which include requests to reload.
     events: Reader<Event>,

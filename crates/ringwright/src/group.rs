@@ -95,7 +95,6 @@ impl Sender {
 pub struct Session {
     /// The events from the event loop.
     inner: GroupSession,
-    /// The sending half.
     sender: Sender,
     /// The joins of a change whose departures have already been returned.
     pending: Option<Event>,

@@ -80,8 +80,8 @@ pub(crate) struct Coordination {
     stopping: Vec<JoinHandle<()>>,
     /// Why the voters have permanently excluded this node's disk, once they have reported that.
     exclusion: Option<ringwright_runtime::Ended>,
-    /// The kind of the last input for the core.
-    fed: InputKind,
+    /// The input that the core answers next.
+    last_input: InputKind,
 }
 
 impl Coordination {
@@ -97,7 +97,7 @@ impl Coordination {
             flushes: Vec::new(),
             stopping: Vec::new(),
             exclusion: None,
-            fed: InputKind::Other,
+            last_input: InputKind::Other,
         }
     }
 
@@ -123,7 +123,11 @@ impl Coordination {
                     break;
                 }
                 Request::Replica(id, message) => {
-                    if let Some((hosted, core)) = self.replicas.get_mut(&id).zip(core) {
+                    // An unknown replica has ended or failed to open. Dropping the message closes
+                    // its reply channel, from which the caller learns that.
+                    if let Some(hosted) = self.replicas.get_mut(&id)
+                        && let Some(core) = core
+                    {
                         self.touched.insert(id);
                         let flow = hosted.on_message(message, core, &mut self.inputs);
                         self.end_if(id, flow);
@@ -146,6 +150,22 @@ impl Coordination {
         }
     }
 
+    /// Handles the core's answer to the input that opens a replica.
+    fn on_opened(&mut self, id: ReplicaId, result: Result<(), Rejected>) {
+        if let Err(why) = &result
+            && let Some(hosted) = self.replicas.remove(&id)
+            && id == ReplicaId::REGISTRY
+        {
+            // Nobody waits for the answer to a start, so the log and later calls get the reason.
+            hosted.announce_end(&Ended::Failed(format!("the cluster can't start: {why}")));
+            self.publisher = None;
+        }
+        if let Some((_, reply)) = self.opening.take_if(|(opening, _)| *opening == id) {
+            // The caller may be gone.
+            let _ = reply.send(result);
+        }
+    }
+
     /// Closes a replica if `flow` is `Break`, which carries the reason unless the program has
     /// cancelled the opening.
     fn end_if(&mut self, id: ReplicaId, flow: ControlFlow<Option<Ended>>) {
@@ -153,7 +173,9 @@ impl Coordination {
             return;
         };
         self.inputs.push_back(Input::Close(id));
-        if let Some((hosted, why)) = self.replicas.remove(&id).zip(why) {
+        if let Some(hosted) = self.replicas.remove(&id)
+            && let Some(why) = why
+        {
             let exclusion = match why {
                 Ended::Retired => Some(ringwright_runtime::Ended::Retired),
                 Ended::ShutOut => Some(ringwright_runtime::Ended::ShutOut),
@@ -168,7 +190,9 @@ impl Coordination {
                 }
             }
             hosted.announce_end(&why);
-            self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
+            if id == ReplicaId::REGISTRY {
+                self.publisher = None;
+            }
             self.stopping.retain(|task| !task.is_finished());
             self.stopping.push(host::spawn(hosted.record_end(why)));
         }
@@ -199,33 +223,23 @@ impl CoordinationRunner for Coordination {
         if self.inputs.is_empty() {
             self.handle_requests(node.coordinator());
         }
-        self.inputs
-            .pop_front()
-            .inspect(|input| self.fed = InputKind::of(input))
+        let input = self.inputs.pop_front()?;
+        self.last_input = InputKind::of(&input);
+        Some(input)
     }
 
     fn on_fed(&mut self, result: Result<(), Rejected>, node: &Stack) {
-        let (fed, core) = (self.fed, node.coordinator());
-        if let InputKind::Open(id) | InputKind::Commands(id) | InputKind::Replica(id) = fed {
+        let (input, core) = (self.last_input, node.coordinator());
+        if let InputKind::Open(id) | InputKind::Commands(id) | InputKind::Replica(id) = input {
             self.touched.insert(id);
         }
-        match fed {
-            InputKind::Open(id) => {
-                if result.is_err() {
-                    self.replicas.remove(&id);
-                    self.publisher.take_if(|_| id == ReplicaId::REGISTRY);
-                }
-                // The caller may be gone.
-                let _ = self
-                    .opening
-                    .take_if(|opening| opening.0 == id)
-                    .map(|(_, reply)| reply.send(result));
-            }
+        match input {
+            InputKind::Open(id) => self.on_opened(id, result),
             InputKind::Commands(id) => {
-                let replica = core
-                    .and_then(|core| core.replica(id))
-                    .filter(|_| result.is_ok());
-                if let Some((hosted, replica)) = self.replicas.get_mut(&id).zip(replica) {
+                if result.is_ok()
+                    && let Some(replica) = core.and_then(|core| core.replica(id))
+                    && let Some(hosted) = self.replicas.get_mut(&id)
+                {
                     hosted.on_commands_issued(replica.last_command());
                 }
             }
@@ -273,7 +287,9 @@ impl CoordinationRunner for Coordination {
     fn flush(&mut self, node: &Stack) {
         let core = node.coordinator();
         while let Some(id) = self.touched.pop_first() {
-            if let Some((hosted, core)) = self.replicas.get_mut(&id).zip(core) {
+            if let Some(hosted) = self.replicas.get_mut(&id)
+                && let Some(core) = core
+            {
                 hosted.flush(core, &mut self.inputs);
             }
         }

@@ -1,8 +1,12 @@
-//! The errors of the calls about peers, leaders and shards. Each lists only what its call can meet.
+//! The errors of the calls about peers, leaders and shards.
 
 use std::collections::BTreeSet;
 
+use ringwright_replica::cluster::ITEMS_MAX;
+
+use super::cluster::{CANDIDACIES_MAX, DATA_MAX, KEY_MAX, NAME_MAX};
 use super::error::{Effect, Waiting, list};
+use super::{ApplyError, ReadError};
 use crate::{Ended, NodeId};
 
 /// Why a call that needs a majority of the voters has failed. `R` lists the reasons for which that
@@ -13,6 +17,10 @@ pub enum ClusterError<R> {
     /// The call's arguments are invalid, or don't fit the cluster's state. Nothing was changed.
     #[error("{0}")]
     Refused(R),
+    /// A step of the call was refused after earlier steps may have taken effect. Remove the cause,
+    /// and repeat the call.
+    #[error("the change is only partly made: {0}")]
+    Incomplete(R),
     /// No majority of the voters was available in time. Nothing was changed.
     #[error("timeout: nothing was changed{0}")]
     Unavailable(Waiting),
@@ -22,7 +30,7 @@ pub enum ClusterError<R> {
     Unknown(Waiting),
     /// The node has ended, or no longer belongs to the cluster. The change may have been made.
     #[error("this node is out of the cluster: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 impl<R> ClusterError<R> {
@@ -31,7 +39,17 @@ impl<R> ClusterError<R> {
     pub fn effect(&self) -> Effect {
         match self {
             Self::Refused(_) | Self::Unavailable(_) => Effect::None,
-            Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
+            Self::Incomplete(_) | Self::Unknown(_) | Self::Ended(_) => Effect::Unknown,
+        }
+    }
+
+    /// Adapts the error of a step that follows a change, so that it doesn't claim that the call has
+    /// changed nothing.
+    pub(super) fn after_change(self) -> Self {
+        match self {
+            Self::Refused(refusal) => Self::Incomplete(refusal),
+            Self::Unavailable(waiting) => Self::Unknown(waiting),
+            Self::Incomplete(_) | Self::Unknown(_) | Self::Ended(_) => self,
         }
     }
 
@@ -39,12 +57,35 @@ impl<R> ClusterError<R> {
     pub(super) fn map_refusal<T>(self, map: impl FnOnce(R) -> ClusterError<T>) -> ClusterError<T> {
         match self {
             Self::Refused(refusal) => map(refusal),
+            Self::Incomplete(refusal) => map(refusal).after_change(),
             Self::Unavailable(waiting) => ClusterError::Unavailable(waiting),
             Self::Unknown(waiting) => ClusterError::Unknown(waiting),
             Self::Ended(why) => ClusterError::Ended(why),
         }
     }
 }
+
+/// Implements `From<Ended>`. `#[from]` would also make the reason the error's source, and a report
+/// would print it twice, since the message has it too.
+macro_rules! from_ended {
+    ($($error:ident $(<$refusal:ident>)?),*) => {$(
+        impl$(<$refusal>)? From<Ended> for $error$(<$refusal>)? {
+            fn from(why: Ended) -> Self {
+                Self::Ended(why)
+            }
+        }
+    )*};
+}
+
+from_ended!(
+    ApplyError,
+    CampaignError,
+    ClusterError<R>,
+    DataError,
+    KeyError,
+    ReadError,
+    ShardsError
+);
 
 /// Why `bootstrap` was refused. Nothing was changed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -63,7 +104,7 @@ impl From<BootstrapRefusal> for ClusterError<BootstrapRefusal> {
     }
 }
 
-/// Why a change of the peers was refused. Nothing was changed.
+/// Why a change of the peers, or one of its steps, was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PeerRefusal {
@@ -123,7 +164,7 @@ impl From<HandOverRefusal> for ClusterError<HandOverRefusal> {
     }
 }
 
-/// Why `recover` was refused. Nothing was changed.
+/// Why `recover`, or one of its steps, was refused.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RecoverRefusal {
@@ -181,7 +222,7 @@ impl From<SkipRefusal> for ClusterError<SkipRefusal> {
 /// This name of a leadership or of shards is empty, has more than 255 bytes, or has control
 /// characters.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?}: a name has 1 to 255 bytes, and no control characters")]
+#[error("{0:?}: a name has 1 to {NAME_MAX} bytes, and no control characters")]
 pub struct InvalidName(pub String);
 
 /// Why this node hasn't become a candidate for a leadership.
@@ -192,11 +233,11 @@ pub enum CampaignError {
     #[error(transparent)]
     InvalidName(#[from] InvalidName),
     /// The node has 1024 leaderships and assignments already.
-    #[error("a node has at most 1024 leaderships and assignments")]
+    #[error("a node has at most {CANDIDACIES_MAX} leaderships and assignments")]
     TooManyCandidacies,
     /// The node has ended.
     #[error("this node is out of the cluster: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 /// Why this node hasn't become a candidate for shards.
@@ -207,20 +248,20 @@ pub enum ShardsError {
     #[error(transparent)]
     InvalidName(#[from] InvalidName),
     /// The node has 1024 leaderships and assignments already.
-    #[error("a node has at most 1024 leaderships and assignments")]
+    #[error("a node has at most {CANDIDACIES_MAX} leaderships and assignments")]
     TooManyCandidacies,
     /// An assignment has more than 1024 items.
-    #[error("an assignment has at most 1024 items")]
+    #[error("an assignment has at most {ITEMS_MAX} items")]
     TooManyItems,
     /// An item of an assignment can't be encoded in 255 bytes.
-    #[error("an item can't be encoded in 255 bytes")]
+    #[error("an item can't be encoded in {KEY_MAX} bytes")]
     ItemTooLong,
     /// An assignment has the same item twice.
     #[error("the assignment has the same item twice; pass each item only once")]
     DuplicateItem,
     /// The node has ended.
     #[error("this node is out of the cluster: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 impl From<CampaignError> for ShardsError {
@@ -238,11 +279,11 @@ impl From<CampaignError> for ShardsError {
 #[non_exhaustive]
 pub enum DataError {
     /// The node's data has more than 1024 bytes.
-    #[error("a node's data has at most 1024 bytes")]
+    #[error("a node's data has at most {DATA_MAX} bytes")]
     TooLong,
     /// The node has ended.
     #[error("this node is out of the cluster: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 /// Why the node hasn't accepted a new key.
@@ -254,5 +295,5 @@ pub enum KeyError {
     TooShort(usize),
     /// The node has ended.
     #[error("this node is out of the cluster: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }

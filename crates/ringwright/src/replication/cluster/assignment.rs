@@ -21,7 +21,7 @@ use crate::Ended;
 use crate::replication::{ReplicatedNode, ShardsError};
 
 /// The maximum length of an encoded item, in bytes.
-const KEY_MAX: usize = 255;
+pub(crate) const KEY_MAX: usize = 255;
 
 /// The settings of an assignment; see [`ReplicatedNode::shards`]. Await this value to make the node
 /// a candidate for the items.

@@ -11,7 +11,7 @@ use ringwright_replica::cluster::Candidacy;
 use crate::replication::{CampaignError, ReplicatedNode};
 
 /// The maximum number of leaderships and assignments of one process.
-const CANDIDACIES_MAX: usize = 1024;
+pub(crate) const CANDIDACIES_MAX: usize = 1024;
 
 /// A node's candidacies, by their name in the registry. The lock also keeps new candidacies and
 /// withdrawals in order on their way to the event loop.

@@ -20,7 +20,7 @@ use crate::replication::{
 /// How long a leader may take to drop its lease guards when the leadership moves to another node.
 const GRACE: Duration = Duration::from_secs(1);
 /// The maximum length of a name, in bytes.
-const NAME_MAX: usize = 255;
+pub(crate) const NAME_MAX: usize = 255;
 
 /// Checks the name of a leadership or an assignment, and returns its name in the registry, which
 /// has `kind` as a prefix.

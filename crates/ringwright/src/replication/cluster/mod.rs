@@ -35,8 +35,11 @@ use crate::replication::{ApplyError, CampaignError, ClusterError, ReplicatedNode
 use crate::{Ended, Node};
 use candidacy::{Candidacies, CandidacyHandle};
 
+pub(super) use assignment::KEY_MAX;
 pub use assignment::{Shards, ShardsBuilder};
+pub(super) use candidacy::CANDIDACIES_MAX;
 pub use guard::{Owner, OwnerGuard};
+pub(super) use leadership::NAME_MAX;
 pub use leadership::{Candidacy, Leader};
 pub(crate) use publisher::{PublishedChannels, Publisher};
 pub use recovery::Recovered;

@@ -23,7 +23,7 @@ use crate::replication::replica::TIMEOUT;
 use crate::replication::{
     BootstrapRefusal, ClusterError, DataError, KeyError, PeerRefusal, ReplicatedNode,
 };
-use crate::{CallError, Ended, PeerChange};
+use crate::{CallError, Ended, PeerChange, PeerChangeError};
 
 /// How long a call waits for an agreed change of the peers to reach the voters of all replicas.
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -139,6 +139,7 @@ impl ReplicatedNode {
     /// nodes that could found a cluster by themselves would no longer be a majority.
     /// [`ClusterError::Unavailable`] without a majority. [`ClusterError::Unknown`] if the voters
     /// don't confirm the change within 5 s, or if the replicas haven't applied it after a minute.
+    /// [`ClusterError::Incomplete`] if only one of the list of nodes and the voters has changed.
     pub async fn add_peer(
         &self,
         id: impl Into<NodeId>,
@@ -183,16 +184,16 @@ impl ReplicatedNode {
             self.remove_voter(id).await?;
         }
         if has_list {
-            self.change_list(change)
-                .await
-                .map_err(|error| match error {
-                    CallError::Refused(why) => ClusterError::Refused(PeerRefusal::List(why)),
-                    CallError::Ended(why) => why.into(),
-                })?;
+            let result = self.change_list(change).await;
+            result.map_err(|error| of_list(error, removed.is_some()))?;
         }
-        match added {
-            Some((id, peer)) => self.add_voter(id, peer.address.unwrap_or_default()).await,
-            None => Ok(()),
+        let Some((id, peer)) = added else {
+            return Ok(());
+        };
+        match self.add_voter(id, peer.address.unwrap_or_default()).await {
+            // The list has the new peer already.
+            Err(error) if has_list => Err(error.after_change()),
+            result => result,
         }
     }
 
@@ -348,8 +349,8 @@ impl ReplicatedNode {
     ///
     /// # Errors
     ///
-    /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. The new peer stays if
-    /// the old peer can't be removed.
+    /// As [`ReplicatedNode::add_peer`] and [`ReplicatedNode::remove_peer`]. If the removal of the
+    /// old peer is refused, the new peer stays, and the error is [`ClusterError::Incomplete`].
     pub async fn replace_peer(
         &self,
         old: impl Into<NodeId>,
@@ -364,7 +365,9 @@ impl ReplicatedNode {
         }
         self.await_change(new, true, |members, _| members.voters.contains(&new))
             .await?;
-        self.remove_peer(old).await
+        self.remove_peer(old)
+            .await
+            .map_err(ClusterError::after_change)
     }
 
     /// Waits until the members satisfy `is_done`, and this node's replicas have added (`votes`) or
@@ -441,6 +444,21 @@ impl ReplicatedNode {
     }
 }
 
+/// Converts the error of a change of the list of nodes.
+fn of_list(error: CallError<PeerChangeError>, is_voter_removed: bool) -> ClusterError<PeerRefusal> {
+    match error {
+        // This is no refusal: the members go on with the change.
+        CallError::Refused(PeerChangeError::Unfinished) => {
+            ClusterError::Unknown(Waiting::default())
+        }
+        CallError::Refused(why) if is_voter_removed => {
+            ClusterError::Incomplete(PeerRefusal::List(why))
+        }
+        CallError::Refused(why) => ClusterError::Refused(PeerRefusal::List(why)),
+        CallError::Ended(why) => why.into(),
+    }
+}
+
 /// Converts the registry's refusal of a change of the peers.
 fn of_registry(error: ClusterError<registry::Refusal>) -> ClusterError<PeerRefusal> {
     error.map_refusal(|refusal| {
@@ -452,4 +470,28 @@ fn of_registry(error: ClusterError<registry::Refusal>) -> ClusterError<PeerRefus
             registry::Refusal::NoCandidate(_) => unreachable!("only a hand-over names a candidate"),
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replication::Effect;
+
+    #[test]
+    fn a_change_that_has_begun_has_an_unknown_effect() {
+        let error = |why, is_voter_removed| of_list(CallError::Refused(why), is_voter_removed);
+        assert_eq!(
+            error(PeerChangeError::Unfinished, false).effect(),
+            Effect::Unknown
+        );
+        assert_eq!(
+            error(PeerChangeError::Conflict, true).effect(),
+            Effect::Unknown
+        );
+        let refused = error(PeerChangeError::Conflict, false);
+        assert_eq!(refused.effect(), Effect::None);
+        for error in [refused, ClusterError::Unavailable(Waiting::default())] {
+            assert_eq!(error.after_change().effect(), Effect::Unknown);
+        }
+    }
 }

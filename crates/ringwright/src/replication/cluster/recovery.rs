@@ -52,6 +52,7 @@ impl ReplicatedNode {
     /// [`RecoverRefusal::NoVoter`] unless `nodes` are exactly the present nodes.
     /// [`ClusterError::Unavailable`] if a replica doesn't know yet whether it has lost its
     /// majority, and [`ClusterError::Unknown`] if a step isn't complete after 5 s.
+    /// [`ClusterError::Incomplete`] if a replica is refused after another was recovered.
     pub async fn recover(
         &self,
         nodes: impl IntoIterator<Item = impl Into<NodeId>>,
@@ -84,10 +85,7 @@ impl ReplicatedNode {
                 }
                 // This replica needs no recovery, but other replicas still may.
                 Err(ClusterError::Refused(RecoverRefusal::HasMajority)) => {}
-                // A refusal would claim that the whole call has changed nothing.
-                Err(ClusterError::Refused(_)) if is_changed => {
-                    return Err(ClusterError::Unknown(Waiting::default()));
-                }
+                Err(error) if is_changed => return Err(error.after_change()),
                 Err(error) => return Err(error),
             }
         }
@@ -152,11 +150,13 @@ impl ReplicatedNode {
         }
         let absent = &lost - present;
         if !absent.is_empty() {
-            // Earlier steps may have taken effect, so a change of the peers that comes between is
-            // no refusal of the whole call.
+            // Earlier steps may have taken effect, so no error here may claim that the call has
+            // changed nothing.
             let result = self.commit_peers(PeerChange::GiveUpDisks(absent)).await;
             result.map_err(|error| {
-                error.map_refusal(|_| ClusterError::Unknown(Waiting::default()))
+                error
+                    .map_refusal(|_| ClusterError::Unknown(Waiting::default()))
+                    .after_change()
             })?;
         }
         Ok(lost)

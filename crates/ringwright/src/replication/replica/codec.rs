@@ -58,7 +58,6 @@ pub(super) fn write(value: &impl Serialize, to: &mut dyn Write) -> io::Result<()
 
 /// A postcard input that reads from a stream.
 struct Source<'de> {
-    /// The stream.
     reader: BufReader<&'de mut dyn Read>,
     /// Holds the last string or byte array that was read.
     scratch: Vec<u8>,

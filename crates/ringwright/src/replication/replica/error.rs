@@ -125,7 +125,7 @@ pub enum ApplyError {
     WrongState,
     /// The replica has ended. The command may have been applied.
     #[error("the replica has ended: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 impl ApplyError {
@@ -159,7 +159,7 @@ pub enum ReadError {
     Unavailable(Waiting),
     /// The replica has ended.
     #[error("the replica has ended: {0}")]
-    Ended(#[from] Ended),
+    Ended(Ended),
 }
 
 impl<R> From<ReadError> for ClusterError<R> {

@@ -83,7 +83,6 @@ pub(crate) enum Message {
 /// The work for the next write of the log.
 #[derive(Default)]
 pub(crate) struct Unsaved {
-    /// The records.
     pub(super) records: Vec<Record>,
     /// Set if the records drop the log. The log and these snapshots are then kept first, under
     /// names with this reason.

@@ -13,7 +13,7 @@ use ringwright_replica::{LogCondition, NotReady, Status};
 use super::error::ApplyError;
 
 /// The upper bounds of the histograms' buckets, in seconds.
-const BOUNDS: [f64; 11] = [
+const BUCKET_BOUNDS: [f64; 11] = [
     0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0, 10.0,
 ];
 
@@ -21,7 +21,7 @@ const BOUNDS: [f64; 11] = [
 #[derive(Debug, Default)]
 pub(super) struct Histogram {
     /// The number of durations from each bound to the next.
-    buckets: [AtomicU64; BOUNDS.len() + 1],
+    buckets: [AtomicU64; BUCKET_BOUNDS.len() + 1],
     /// Their sum, in microseconds.
     micros: AtomicU64,
 }
@@ -29,9 +29,10 @@ pub(super) struct Histogram {
 impl Histogram {
     /// Records `count` equal durations that add up to `total`.
     pub(super) fn record(&self, total: Duration, count: usize) {
+        // An empty batch has no average, and records nothing.
         if let Some(each) = total.checked_div(u32::try_from(count).unwrap_or(u32::MAX)) {
             let seconds = each.as_secs_f64();
-            self.buckets[BOUNDS.partition_point(|bound| *bound < seconds)]
+            self.buckets[BUCKET_BOUNDS.partition_point(|bound| *bound < seconds)]
                 .fetch_add(count as u64, Relaxed);
             self.micros
                 .fetch_add(u64::try_from(total.as_micros()).unwrap_or(0), Relaxed);
@@ -63,6 +64,7 @@ impl Meters {
             Some(ApplyError::Unavailable(_) | ApplyError::Unknown(_)) => {
                 _ = self.timeouts.fetch_add(1, Relaxed);
             }
+            // The other errors say nothing about load or latency, and the caller sees them.
             Some(_) => {}
         }
     }
@@ -70,11 +72,8 @@ impl Meters {
 
 /// What the metrics of one replica show.
 pub(crate) struct Reading {
-    /// The replica's name.
     pub(super) name: String,
-    /// Its status.
     pub(super) status: Status,
-    /// Its measurements.
     pub(super) meters: Arc<Meters>,
 }
 
@@ -123,7 +122,7 @@ impl Page {
     }
 
     fn add_status(&mut self, status: &Status) {
-        for (name, help, value) in figures(status) {
+        for (name, help, value) in gauges(status) {
             self.metric(name, "gauge", help)("", "", &value);
         }
         let tolerated = status
@@ -219,7 +218,7 @@ impl Page {
             ),
         ] {
             let (mut line, mut count) = (self.metric(name, "histogram", help), 0);
-            for (bound, bucket) in BOUNDS
+            for (bound, bucket) in BUCKET_BOUNDS
                 .iter()
                 .map(f64::to_string)
                 .chain(["+Inf".into()])
@@ -257,9 +256,10 @@ pub(crate) fn page(readings: &[Reading]) -> String {
     page.metrics.into_values().collect()
 }
 
-/// Returns the name, the description and the value of each gauge that isn't about one node.
-fn figures(status: &Status) -> [(&'static str, &'static str, u64); 14] {
-    let fetched = status.fetching.map_or(0, |(have, len)| len - have);
+/// Returns the name, the description and the value of most gauges that have no `node` label.
+/// [`Page::add_status`] adds the others.
+fn gauges(status: &Status) -> [(&'static str, &'static str, u64); 14] {
+    let missing = status.fetching.map_or(0, |(have, len)| len - have);
     [
         (
             "serves",
@@ -325,7 +325,7 @@ fn figures(status: &Status) -> [(&'static str, &'static str, u64); 14] {
         (
             "missing_bytes",
             "What it still has to fetch of a snapshot.",
-            fetched,
+            missing,
         ),
     ]
 }

@@ -56,9 +56,7 @@ impl Replicas {
 /// Sends requests to a replica on the node's thread.
 #[derive(Clone)]
 pub(crate) struct Remote {
-    /// The replica's name.
     pub(crate) name: String,
-    /// The replica's queue.
     pub(super) mailbox: Mailbox,
     /// Why the replica has ended.
     pub(super) end: Arc<OnceLock<Ended>>,
