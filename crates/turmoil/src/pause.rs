@@ -46,7 +46,6 @@ impl Pause {
 /// Pauses the tasks of one boot of a host.
 #[derive(Debug)]
 pub(crate) struct TaskBlocker {
-    /// The host's runtime.
     runtime: Handle,
     /// Each of ringwright's own tasks has a clone. These tasks stop by themselves.
     pub(crate) own_tasks: Arc<()>,

@@ -184,7 +184,6 @@ pub(crate) struct Shutdown {
 pub(crate) struct System {
     /// The sockets and the process's state.
     state: Arc<Mutex<State>>,
-    /// The machine's disk.
     pub(crate) disk: Arc<Disk>,
     /// The current conditions, which tasks can watch.
     pub(crate) conditions: Arc<watch::Sender<Conditions>>,

@@ -193,7 +193,6 @@ async fn observe(mut feed: Reader<NodeEvent>, groups: &Groups, engine: &Engine) 
 
 /// The client processes of a host.
 struct Client {
-    /// The host's node.
     node: NodeHandle,
     /// The connection to the engine.
     engine: Engine,
