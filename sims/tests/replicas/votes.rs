@@ -89,6 +89,10 @@ fn a_peer_that_an_undeclared_replica_needs_is_only_removed_after_a_recovery() {
         lab.remove_peer(1, 2),
         Err(PeerRefusal::OnlyCopy(NodeId(2), "list".into()).into())
     );
+    // A replacement meets the same refusal only after it has added its new peer.
+    let replaced = lab.on(1, async |node| node.replace_peer(2, 4, "n4").await);
+    let refusal = PeerRefusal::OnlyCopy(NodeId(2), "list".into());
+    assert_eq!(replaced, Err(ClusterError::Incomplete(refusal)));
     assert_eq!(
         lab.recover(1, [1, 4]),
         Err(RecoverRefusal::HasMajority.into())
