@@ -44,6 +44,10 @@ impl fmt::Display for IneffectiveConstraint {
 
 /// Returns the constraints without effect, in document order.
 ///
+/// The list is advice, not a proof. A listed constraint doesn't do what it says, but may have side
+/// effects: an ordering of a group with its own member, or with an action that never happens, can
+/// still change which actions run. A role that a clone without promotion never has isn't noticed.
+///
 /// # Errors
 /// Fails if the configuration uses unsupported features, which are listed.
 pub fn ineffective_constraints(

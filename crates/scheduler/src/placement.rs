@@ -87,7 +87,7 @@ pub fn place(cib: &Cib, options: &Options) -> Result<Placement, PlaceError> {
     // 3. Where each resource goes.
     let scores = assign::initial_scores(cluster, &constraints, &actions, scores, &mut status);
     let actions = action::prepare(cluster, &constraints, &scores, actions, &mut status);
-    let mut assignment = assign::assign(cluster, &constraints, &actions, scores, &mut status);
+    let mut assignment = assign::assign(cluster, &constraints, &actions, scores, &mut status)?;
 
     // 4. What must be done to get there.
     let actions = action::create(cluster, &assignment, actions, &mut status);

@@ -29,7 +29,9 @@ pub struct ScoreEntry {
 /// What leaves a score as it is, such as a preference for a banned node, has no entry.
 ///
 /// Applied in order, the changes for a resource and node yield the final score. The initial score
-/// is 0; with `symmetric-cluster=false`, a node initially has no score and isn't a candidate.
+/// is 0; with `symmetric-cluster=false`, a node initially has no score and isn't a candidate. An
+/// instance inside a bundle is an exception: no entry records that it is tied to its replica's
+/// node with the score `INFINITY`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
     /// The resource, including the instance number.

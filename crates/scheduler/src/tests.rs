@@ -1,7 +1,8 @@
 //! Runs the stages one at a time, on inputs that are built by hand. The directory `tests` compares
 //! whole runs with Pacemaker.
 
-use alloc::string::ToString;
+use alloc::format;
+use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -92,7 +93,7 @@ fn assigning_lets_a_dependent_draw_its_primary_to_its_own_favourite() {
     };
     let scores = assign::initial_scores(&cluster, &constraints, &actions, scores, &mut status);
     assert_eq!(scores[db].get(n2), Some(0));
-    let assignment = assign::assign(&cluster, &constraints, &actions, scores, &mut status);
+    let assignment = assign::assign(&cluster, &constraints, &actions, scores, &mut status).unwrap();
     assert_eq!(assignment.scores[db].get(n2), Some(7));
     assert_eq!(assignment.scores[web].get(n1), Some(-INFINITY));
     assert_eq!([db, web].map(|id| assignment.node(id)), [Some(n2); 2]);
@@ -198,4 +199,52 @@ fn failures_in_a_cycle_of_containers_count_once() {
         threshold: 1,
     };
     assert_eq!(placement.reason_against("a", "n1").unwrap().cause, cause);
+}
+
+/// Places resources of which each is colocated with the next, or with the previous resource.
+fn place_chain(length: usize, follows_next: bool) -> Result<(), String> {
+    let id = |number: usize| format!("r{number}");
+    let mut cib = pair().resource(Primitive::new("r0", "lsb:t"));
+    for number in 1..length {
+        let (mut dependent, mut primary) = (id(number), id(number - 1));
+        if follows_next {
+            (dependent, primary) = (primary, dependent);
+        }
+        cib = cib.resource(Primitive::new(&id(number), "lsb:t"));
+        cib = cib.constraint(cib::Colocation::new(&dependent, &primary, INFINITY));
+    }
+    let placed = place(&cib.build().unwrap(), &Options::default());
+    placed.map(drop).map_err(|error| error.to_string())
+}
+
+#[test]
+fn a_chain_of_colocations_is_refused_before_it_overflows_the_stack() {
+    assert_eq!(place_chain(1000, false), Ok(()));
+    for follows_next in [false, true] {
+        let error = place_chain(3000, follows_next).unwrap_err();
+        assert!(
+            error.contains("a chain of more than 1024 colocations, through `r10"),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn the_largest_amounts_of_capacity_do_not_overflow() {
+    let huge = |id| {
+        let mut primitive = Primitive::new(id, "lsb:t").needs("memory", 1);
+        primitive.utilization[0].pairs[0].set("value", &i64::MAX.to_string());
+        primitive
+    };
+    for strategy in ["default", "balanced"] {
+        let cib = pair().option("placement-strategy", strategy);
+        let cib = cib.node(cib::Node::new("n0").capacity("memory", 1));
+        let cib = cib.resource(cib::Group::new("g", ["a", "b", "c"].map(huge)));
+        let placement = place(&cib.build().unwrap(), &Options::default()).unwrap();
+        let starts = placement
+            .changes
+            .iter()
+            .any(|change| change.resource == "a");
+        assert_eq!(starts, strategy == "default");
+    }
 }

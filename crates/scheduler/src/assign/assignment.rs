@@ -183,7 +183,7 @@ impl<'c> Assignment<'c> {
             for (name, amount) in &self.cluster[primitive].utilization {
                 // A node without a capacity of this name keeps having none.
                 if let Some(free) = load.free.get_mut(name) {
-                    *free -= amount * i64::from(change);
+                    *free = free.saturating_sub(amount.saturating_mul(change.into()));
                 }
             }
         }

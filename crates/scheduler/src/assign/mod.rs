@@ -36,26 +36,33 @@ mod promotable;
 mod utilization;
 
 use alloc::vec::Vec;
+use alloc::{format, vec};
 
 use crate::arena::{Arena, NodeId, ResourceId};
 use crate::cib::Score;
 use crate::constraint::{Colocation, Constraints};
+use crate::error::UnsupportedFeatures;
 use crate::reason::Cause;
 use crate::state::{Actions, Cluster, PlacementStrategy, ResourceKind, Scores, Status, Table};
 pub(crate) use assignment::{Assignment, When};
 pub(crate) use initial::initial_scores;
 
+/// The longest chain of colocations that is followed. Each takes a few stack frames, and this many
+/// fit on a thread's usual 2 MiB. It is enough for a group of 1,000 members.
+const DEPTH_MAX: usize = 1024;
+
 /// Assigns all resources, beginning with the result of [`initial_scores`].
 ///
 /// `actions` only tells which fail counts are about to be cleared. `status` gets each resource's
 /// next role, and the state of remote nodes, which follows the assignment of their connections.
+/// Fails if colocations form a chain that is too long to follow.
 pub(crate) fn assign<'c>(
     cluster: &'c Cluster<'c>,
     constraints: &Constraints<'c>,
     actions: &Actions,
     scores: Scores,
     status: &mut Status,
-) -> Assignment<'c> {
+) -> Result<Assignment<'c>, UnsupportedFeatures> {
     let progress = cluster.resources.values().map(|resource| Progress {
         awaits_assignment: true,
         priority: resource.priority,
@@ -69,6 +76,8 @@ pub(crate) fn assign<'c>(
         assignment: Assignment::new(cluster, scores),
         progress: progress.collect(),
         tentative: false,
+        depth: 0,
+        too_deep: None,
     };
     for &colocation in &constraints.colocations {
         assigner.add_colocation(colocation);
@@ -89,6 +98,10 @@ struct Assigner<'w, 'c> {
     /// True while an assignment is only a trial that may be undone. A resource that finds no node
     /// isn't marked as stopped then.
     tentative: bool,
+    /// How many colocations and parents have led to the resource at hand.
+    depth: usize,
+    /// The first resource that was reached beyond [`DEPTH_MAX`].
+    too_deep: Option<ResourceId>,
 }
 
 /// The scratch state for one resource.
@@ -141,13 +154,34 @@ impl<'c> Assigner<'_, 'c> {
     /// Assigns a resource of any kind, after those it depends on. `prefer` wins among equally good
     /// nodes. Returns the resource's node, if it has a single node.
     fn assign(&mut self, resource: ResourceId, prefer: Option<NodeId>) -> Option<NodeId> {
-        match self.cluster[resource].kind() {
-            ResourceKind::Primitive => return self.assign_primitive(resource, prefer),
-            ResourceKind::Group => return self.assign_group(resource, prefer),
-            ResourceKind::Clone => self.assign_clone(resource),
-            ResourceKind::Bundle => self.assign_bundle(resource),
+        self.descend(resource, |assigner| {
+            match assigner.cluster[resource].kind() {
+                ResourceKind::Primitive => return assigner.assign_primitive(resource, prefer),
+                ResourceKind::Group => return assigner.assign_group(resource, prefer),
+                ResourceKind::Clone => assigner.assign_clone(resource),
+                ResourceKind::Bundle => assigner.assign_bundle(resource),
+            }
+            None
+        })
+    }
+
+    /// Runs one level of a recursion along colocations. Once any has gone too deep, the stage has
+    /// failed, so all further work is skipped.
+    fn descend<R: Default>(
+        &mut self,
+        resource: ResourceId,
+        level: impl FnOnce(&mut Self) -> R,
+    ) -> R {
+        if self.depth >= DEPTH_MAX {
+            self.too_deep.get_or_insert(resource);
         }
-        None
+        if self.too_deep.is_some() {
+            return R::default();
+        }
+        self.depth += 1;
+        let result = level(self);
+        self.depth -= 1;
+        result
     }
 
     /// Returns true if a group, clone or bundle is still to be assigned, and no cycle of
@@ -156,13 +190,20 @@ impl<'c> Assigner<'_, 'c> {
         self.progress[resource].awaits_assignment && !self.progress[resource].being_assigned
     }
 
-    fn finish(mut self) -> Assignment<'c> {
+    fn finish(mut self) -> Result<Assignment<'c>, UnsupportedFeatures> {
+        if let Some(resource) = self.too_deep {
+            let id = &self.cluster[resource].id;
+            let features = vec![format!(
+                "a chain of more than {DEPTH_MAX} colocations, through `{id}`"
+            )];
+            return Err(UnsupportedFeatures { features });
+        }
         for &primary in &self.cluster.top_level {
             let mut colocations = self.as_primary(primary);
             colocations.retain(Colocation::must_be_together);
             self.assignment.mandatory_dependents[primary] = colocations;
         }
-        self.assignment
+        Ok(self.assignment)
     }
 
     fn scores(&self, resource: ResourceId) -> &Table {

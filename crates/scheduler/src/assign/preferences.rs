@@ -159,7 +159,9 @@ impl<'c> Assigner<'_, 'c> {
                     // if the first colocation of the chain is mandatory.
                     revocable: merge.revocable || !weakens,
                 };
-                self.add_preferences(colocation.dependent, table, merge);
+                self.descend(colocation.dependent, |assigner| {
+                    assigner.add_preferences(colocation.dependent, table, merge);
+                });
             }
         }
     }

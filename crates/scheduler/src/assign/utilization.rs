@@ -3,6 +3,8 @@
 //! Unless `placement-strategy` is `default`, a node without enough free capacity for a resource and
 //! those that must run with it is banned.
 
+use alloc::collections::BTreeSet;
+use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
@@ -22,8 +24,12 @@ impl Assigner<'_, '_> {
         if self.cluster.config.strategy == PlacementStrategy::Default {
             return None;
         }
-        let mut together = Vec::new();
-        self.collect_colocated(primitive, primitive, &mut together);
+        let (mut together, mut next) = (BTreeSet::new(), vec![primitive]);
+        while let Some(resource) = next.pop() {
+            if together.insert(resource) {
+                self.add_colocated(resource, &mut next);
+            }
+        }
         let mut needs = Amounts::new();
         for &resource in &together {
             self.add_needs(resource, &together, &mut needs);
@@ -65,29 +71,17 @@ impl Assigner<'_, '_> {
             .all(|(name, amount)| amount <= free.get(name).unwrap_or(&0))
     }
 
-    /// Collects `resource` and all resources that must be on the same node, starting from `origin`.
-    fn collect_colocated(
-        &self,
-        resource: ResourceId,
-        origin: ResourceId,
-        found: &mut Vec<ResourceId>,
-    ) {
-        if found.contains(&resource) {
-            return;
-        }
-        found.push(resource);
+    /// Adds the resources that must be on the same node as `resource` directly.
+    fn add_colocated(&self, resource: ResourceId, found: &mut Vec<ResourceId>) {
         let cluster = self.cluster;
         if self.keeps_members_together(resource) {
-            for &member in &cluster[resource].children {
-                self.collect_colocated(member, origin, found);
-            }
+            found.extend(&cluster[resource].children);
         }
         for colocation in self.as_dependent(resource) {
             if colocation.must_be_together()
-                && colocation.primary != origin
                 && self.effect(resource, colocation.primary, &colocation) == Effect::Node
             {
-                self.collect_colocated(colocation.primary, origin, found);
+                found.push(colocation.primary);
             }
         }
         let is_cloned = |id| cluster.clone_of(id).is_some();
@@ -95,11 +89,10 @@ impl Assigner<'_, '_> {
             // A single dependent of a clone needs room beside one instance, not beside each.
             let follows_any_instance = is_cloned(resource) && !is_cloned(colocation.dependent);
             if colocation.must_be_together()
-                && colocation.dependent != origin
                 && !follows_any_instance
                 && self.effect(colocation.dependent, resource, &colocation) == Effect::Node
             {
-                self.collect_colocated(colocation.dependent, origin, found);
+                found.push(colocation.dependent);
             }
         }
     }
@@ -112,7 +105,7 @@ impl Assigner<'_, '_> {
 
     /// Adds the needs of a resource that is not assigned yet. Its parts that are in `counted` are
     /// left out, so that each counts once.
-    fn add_needs(&self, resource: ResourceId, counted: &[ResourceId], needs: &mut Amounts) {
+    fn add_needs(&self, resource: ResourceId, counted: &BTreeSet<ResourceId>, needs: &mut Amounts) {
         // What is assigned has already been taken from the free capacity.
         if !self.progress[resource].awaits_assignment {
             return;
@@ -122,7 +115,8 @@ impl Assigner<'_, '_> {
         match config.kind() {
             ResourceKind::Primitive => {
                 for (name, amount) in &config.utilization {
-                    *needs.entry(name.clone()).or_insert(0) += amount;
+                    let sum = needs.entry(name.clone()).or_insert(0);
+                    *sum = sum.saturating_add(*amount);
                 }
             }
             ResourceKind::Group => {
@@ -222,7 +216,9 @@ impl Assigner<'_, '_> {
             let mut merged = table.clone();
             self.add_weighted_scores(source, &mut merged, merge);
             if self.status.has_usable_node(&merged) {
-                self.add_primaries(source, &mut merged, merge.factor);
+                self.descend(source, |assigner| {
+                    assigner.add_primaries(source, &mut merged, merge.factor);
+                });
                 *table = merged;
             }
             self.progress[primary].being_merged = false;
