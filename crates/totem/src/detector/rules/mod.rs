@@ -1,5 +1,5 @@
 //! The rules of the adaptive detector, one in each file. The book's chapter "Failure detection" has
-//! a paragraph on each, and names its scenario and its deliberate fault.
+//! a paragraph on each, and says where their scenarios and deliberate faults are.
 
 pub(super) mod adoption;
 pub(super) mod clique;
