@@ -27,6 +27,25 @@
 //! Unlike in Pacemaker, no single node decides. The member that tools show as the DC (designated
 //! controller) only sends the announcements that need a single sender, such as the time and overdue
 //! actions.
+//!
+//! # Modules
+//!
+//! No part sees the whole `Manager`. A part's methods take the other state that they use as
+//! arguments: usually the `Context` (this node, the time, the membership) to read, and the
+//! `Effects` (messages and outputs) to append to. Work that spans several parts has a handler, a
+//! struct of references that lives for one call. Its fields say what it may read and what it may
+//! change.
+//!
+//! | handler | task |
+//! |---|---|
+//! | `ChangeHandler` | checks, sends and applies configuration changes |
+//! | `TransitionHandler` | makes plans, and carries out the steps that need no agent |
+//! | `Gatekeeper`, `WaitHandler` | decide whether a job may begin, and work on what it waits for |
+//! | `ResourceHandler` | queues this node's actions, and records and reports their results |
+//! | `LeasePolicyHandler` | adapts and announces this node's lease policy |
+//! | `WatchdogHandler` | announces the watchdog's reset delay, and renews the watchdog's lease |
+//! | `Fencer`, `FenceRecorder` | carry out this node's fencings, and record the results of all members |
+//! | `Departure` | decides whether this node can leave |
 #![no_std]
 
 extern crate alloc;
