@@ -124,7 +124,8 @@ pub(crate) fn five_hosts_return(seed: u64) -> (Duration, Option<String>) {
 /// The members exclude and readmit the returning hosts at very different times.
 #[test]
 fn hosts_that_return_while_the_ring_changes_do_not_split_it() {
-    for seed in 0..8 {
+    // The last three seeds split the ring unless a node answers the JOINs of those that miss it.
+    for seed in (0..8).chain([22, 38, 117]) {
         let (took, split) = five_hosts_return(seed);
         assert!(took < Duration::from_secs(15), "seed {seed}: {took:?}");
         assert_eq!(split, None, "seed {seed}");
