@@ -45,7 +45,7 @@
 //! * **Members.** All members of a ring agree on its id and its members, and get a group's messages
 //!   in the same order.
 //! * **Quorum.** With a majority or a tie breaker, at most one side of a cut keeps quorum. A node
-//!   that is cut off learns of that some seconds later, so only a lease says whether it may act.
+//!   that is cut off may learn of that seconds later, so only a lease says whether it may act.
 //! * **Resources.** A leased resource has at most one valid guard, if the clocks' rates differ by
 //!   at most 1 % from real time and no clock is stopped. A paused holder may still act late, so
 //!   pass its fencing token on. [`Quorum`] has the exceptions for two nodes.
@@ -68,7 +68,7 @@
 //!
 //! # Systems
 //! The crate builds for Linux, macOS and Windows, and needs no privileges.
-//! `docs/embedding/systems.md` lists the differences.
+//! `docs/embedding/deploying.md` lists the differences.
 //!
 //! # Testing
 //! [`Builder::socket`] starts real nodes on ports that the system chooses.
@@ -174,7 +174,5 @@ struct Readme;
 #[doc = include_str!("../../../docs/embedding/cluster.md")]
 #[doc = include_str!("../../../docs/embedding/resources.md")]
 #[doc = include_str!("../../../docs/embedding/replicas.md")]
-#[doc = include_str!("../../../docs/embedding/kubernetes.md")]
-#[doc = include_str!("../../../docs/embedding/systems.md")]
-#[doc = include_str!("../../../docs/embedding/operating.md")]
+#[doc = include_str!("../../../docs/embedding/deploying.md")]
 struct Book;

@@ -1,4 +1,4 @@
-//! The recipes of `docs/embedding/kubernetes.md`, step by step. Each host is a pod, and its disk is
+//! The recipes of `docs/embedding/deploying.md`, step by step. Each host is a pod, and its disk is
 //! the pod's volume.
 
 use std::time::Duration;

@@ -60,7 +60,7 @@ spec:
             - name: LOCKD_PEERS
               value: 1=lockd-1.lockd-peers:7400,2=lockd-2.lockd-peers:7400,3=lockd-3.lockd-peers:7400
             - { name: LOCKD_ADDRESS, value: "lockd-$(LOCKD_ID).lockd-peers:7400" }
-            # docs/embedding/kubernetes.md says how to found the cluster.
+            # docs/embedding/deploying.md says how to found the cluster.
             - { name: LOCKD_BOOTSTRAP_ON_REQUEST, value: "yes" }
             - { name: LOCKD_KEY, value: /etc/lockd/key }
           readinessProbe: { httpGet: { path: /ready, port: 8000 } }

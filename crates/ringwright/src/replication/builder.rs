@@ -79,7 +79,7 @@ impl Builder<Replicated> {
     ///
     /// A missing directory is created, and a lock file is kept beside the socket. On Windows, the
     /// start fails with [`BuildError::AdminSocket`]. A simulated host opens no socket.
-    /// `docs/embedding/operating.md` describes the commands.
+    /// `docs/embedding/deploying.md` describes the commands.
     #[cfg(feature = "admin")]
     pub fn admin_socket(mut self, path: impl Into<PathBuf>) -> Self {
         self.kind.admin_socket = Some(path.into());

@@ -70,7 +70,7 @@ impl ReplicatedNode {
     }
 
     /// Returns the metrics of this node and all its replicas, in the text format of Prometheus.
-    /// `docs/embedding/operating.md` lists them, and has alert rules. This takes as long as
+    /// `docs/embedding/deploying.md` lists them, and has alert rules. This takes as long as
     /// [`ReplicatedNode::readiness`]. Cancel safe.
     pub async fn metrics(&self) -> String {
         let (is_ready, view, mut readings) = (
