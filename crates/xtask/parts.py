@@ -49,7 +49,7 @@ def search(name, subject, test, *counts, environment=""):
 
 
 def task(name, subject, *inputs, lane=HOSTS):
-    # With its own flag for the linker, `crates/xtask/deb` would discard the release build that the other parts share.
+    # With its own flag for the linker, `crates/xtask/packages` would discard the release build that the other parts share.
     return Part(name, subject, f"RUSTFLAGS= crates/xtask/{name}", (*PROGRAMS, f"crates/xtask/{name}", *inputs), lane=lane)
 
 
@@ -122,8 +122,10 @@ PARTS = [
     Part("links", "failing links under load, with four changes of the key", "RINGWRIGHT_ROUNDS=4 crates/xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
     Part("systems", "the leader example with musl and under wine", "crates/xtask/systems {}", (*LIBRARY, "crates/xtask/systems", "docs/embedding/cluster.md"),
          ("musl", "wine"), HOSTS),
-    task("installed", "the Debian package on hosts with systemd", "crates/xtask/deb", "crates/xtask/booted.sh"),
-    task("first-cluster", "the tutorial, line by line", "crates/xtask/deb", "crates/xtask/booted.sh", "docs/operating/first-cluster.md"),
+    task("installed", "the Debian package on hosts with systemd", "crates/xtask/packages", "crates/xtask/booted.sh"),
+    Part("first-cluster", "the tutorial, line by line, from each package", "RUSTFLAGS= crates/xtask/first-cluster {}",
+         (*PROGRAMS, "crates/xtask/first-cluster", "crates/xtask/packages", "crates/xtask/booted.sh", "docs/operating/first-cluster.md"),
+         ("deb", "rpm", "tar"), HOSTS),
     task("watchdog", "self-fencing in virtual machines"),
     script("lockd", "lockd through changes of addresses, peers and keys"),
     script("kubestore", "real Kubernetes on kubestore", "stack"),

@@ -25,14 +25,13 @@ const TASKS: &[(&str, &str)] = &[
         "dashboard",
         "check the example dashboard against Grafana's schema",
     ),
-    ("deb", "build Debian packages in target/deb"),
     (
         "features",
         "lint each crate with each of its features alone",
     ),
     (
         "first-cluster",
-        "follow docs/operating/first-cluster.md line by line on hosts with systemd",
+        "follow docs/operating/first-cluster.md line by line on hosts with systemd; deb, rpm or tar",
     ),
     (
         "fuzz",
@@ -60,9 +59,10 @@ const TASKS: &[(&str, &str)] = &[
         "use the packaged crates and the examples as a new user would; readme, lockd, runbooks or kubestore",
     ),
     (
-        "pictures",
-        "update the pictures and figures of docs/diagnosing/master1.md",
+        "packages",
+        "build a Debian package, an RPM and a static archive in target/packages; deb, rpm or tar",
     ),
+    ("pictures", "update the pictures of docs/diagnosing"),
     (
         "sanitize",
         "the tests of the crate with unsafe code, under valgrind",
