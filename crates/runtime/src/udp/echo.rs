@@ -65,8 +65,11 @@ impl Echo {
             return;
         }
         if self.open.is_none() && !self.forbidden {
-            self.open = OpenSocket::new(own).ok();
-            self.forbidden = self.open.is_none();
+            match OpenSocket::new(own) {
+                Ok(open) => self.open = Some(open),
+                // Other errors may pass, such as a missing address or too many open files.
+                Err(error) => self.forbidden = error.kind() == io::ErrorKind::PermissionDenied,
+            }
         }
         let Some(open) = &mut self.open else {
             return self
@@ -198,6 +201,16 @@ mod tests {
             let sum: u32 = words.sum();
             assert_eq!((sum & 0xffff) + (sum >> 16), 0xffff, "{byte}");
         }
+    }
+
+    #[tokio::test]
+    async fn pings_resume_after_the_own_address_was_missing() {
+        let (missing, own) = (IpAddr::from([192, 0, 2, 1]), IpAddr::from([127, 0, 0, 1]));
+        let mut echo = Echo::default();
+        echo.ping(missing, own);
+        echo.ping(own, own);
+        // A process that may not ping gets no socket in either case.
+        assert_eq!(echo.open.is_some(), OpenSocket::new(own).is_ok());
     }
 
     #[test]
