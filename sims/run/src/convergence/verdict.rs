@@ -39,7 +39,7 @@ const WARNINGS_LENGTH: usize = 110;
 const SEEDS: u64 = 30;
 /// The most names in a list.
 const NAMES_MAX: usize = 5;
-/// The `token_coefficient` that Proxmox gives new clusters, in ms.
+/// The lower `token_coefficient` that is tried, in ms. It is about a fifth of the default.
 const COEFFICIENT_LOW: u32 = 125;
 /// The quorum device's `timeout` that is tried, in ms.
 const DEVICE_TIMEOUT_LOW: u128 = 3000;
