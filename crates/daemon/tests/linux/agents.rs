@@ -121,7 +121,7 @@ async fn debian_agents_match_the_documented_table() {
     }
     assert!(
         errors.is_empty(),
-        "not in docs/internals/executor.md:\n{}",
+        "not in exit-codes.md:\n{}",
         errors.join("\n")
     );
 }

@@ -115,7 +115,7 @@ fn both() -> (LinuxExecutor, LinuxExecutor) {
     )
 }
 
-/// Formats a row of the table in `docs/internals/executor.md`.
+/// Formats a row of the table in `exit-codes.md`.
 fn row(parameters: &str, theirs: &[u8], ours: &[u8]) -> String {
     let codes = |codes: &[u8]| {
         codes
@@ -161,7 +161,7 @@ async fn the_built_in_address_matches_the_script() {
         println!("{row}");
         if !documented(&row) {
             errors.push(format!(
-                "docs/internals/executor.md says otherwise of {parameters}"
+                "exit-codes.md says otherwise of {parameters}"
             ));
         }
         let expected: Vec<u8> = STEPS

@@ -68,11 +68,7 @@ pub(crate) fn action(agent: &str, operation: Operation, parameters: &str) -> Act
     }
 }
 
-/// Returns true if `docs/internals/executor.md` contains these lines verbatim.
+/// Returns true if `exit-codes.md` contains these lines verbatim.
 pub(crate) fn documented(lines: &str) -> bool {
-    let document = concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/internals/executor.md"
-    );
-    std::fs::read_to_string(document).unwrap().contains(lines)
+    include_str!("../exit-codes.md").contains(lines)
 }
