@@ -160,9 +160,7 @@ async fn the_built_in_address_matches_the_script() {
         let row = row(parameters, &theirs, &ours);
         println!("{row}");
         if !documented(&row) {
-            errors.push(format!(
-                "exit-codes.md says otherwise of {parameters}"
-            ));
+            errors.push(format!("exit-codes.md says otherwise of {parameters}"));
         }
         let expected: Vec<u8> = STEPS
             .iter()

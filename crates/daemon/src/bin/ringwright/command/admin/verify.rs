@@ -8,9 +8,9 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 use ringwright_conf::term::Failure;
-use ringwright_node::unstable::coordination::replica::format::backup::{MANIFEST_LEN, Manifest};
-use ringwright_node::unstable::coordination::replica::format::{FileKind, HEADER_LEN, log_file};
-use ringwright_node::unstable::coordination::replica::{LogCondition, SnapshotFile};
+use ringwright_replica::format::backup::{MANIFEST_LEN, Manifest};
+use ringwright_replica::format::{FileKind, HEADER_LEN, log_file};
+use ringwright_replica::{LogCondition, SnapshotFile};
 use ringwright_runtime::control::admin::Step;
 use xxhash_rust::xxh3::Xxh3;
 
