@@ -193,9 +193,10 @@ fn nearest_known_path<'a>(
     })
 }
 
-/// Returns the Levenshtein distance in bytes. Its work is bounded by the length of a path.
+/// Returns the number of edits between two paths. Its work is bounded by the length of a path.
 fn distance(a: &str, b: &str) -> usize {
-    strsim::generic_levenshtein(&Vec::from(a), &Vec::from(b))
+    // Two swapped letters are a common typo, and count as one edit.
+    strsim::osa_distance(a, b)
 }
 
 #[cfg(test)]

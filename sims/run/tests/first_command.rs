@@ -163,6 +163,17 @@ fn a_file_gets_its_verdict_on_one_screen() {
             conf(6, "token: 1000\nconsensus: 9000", ""),
             &["two halves of 3 both stop", "`consensus: 4400`"],
         ),
+        (
+            conf(5, "tokne: 9000", ""),
+            &[
+                "Warnings unknown key `totem.tokne` (did you mean `totem.token`?)",
+                "Quorum takes 3 of the 5 votes.",
+            ],
+        ),
+        (
+            conf(2, "transport: udpu\ncrypto_hash: sha1", "two_node: 1"),
+            &["replace `two_node` by a quorum device", "(line 4)."],
+        ),
     ] {
         let (status, text) = examine(&conf);
         assert_eq!(status, 0, "{text}");

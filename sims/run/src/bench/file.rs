@@ -158,11 +158,14 @@ impl ConfFile {
                 .check_messages()
                 .unwrap_or_else(|| unusable(&shown, why)));
         }
-        file.refusals.extend(
-            errors
-                .first()
-                .map(|error| format!("{error}; `ringwright check` says why.")),
-        );
+        if let Some(error) = errors.first() {
+            // ringwright refuses what corosync 3.1.7 does, which is the parser's own version.
+            let why = parsed.diagnostics.iter().find(|found| found.is_error());
+            file.refusals.push(match why {
+                Some(why) => format!("{error}: {} (line {}).", why.message, why.span.line),
+                None => format!("{error}; `ringwright check` says why."),
+            });
+        }
         file.add_tokens(tokens);
         Ok(file)
     }
@@ -334,29 +337,33 @@ impl ConfFile {
         (!errors.is_empty()).then(|| Failure::with_status(UNUSABLE, format!("{head}\n{messages}")))
     }
 
-    /// Returns the sentences that belong to every answer: the warnings of `ringwright check`, and
-    /// the keys that the simulation ignores. Warnings beyond `length_max` characters are counted.
-    pub fn notes(&self, length_max: usize) -> Vec<String> {
+    /// Returns the warnings of `ringwright check` in one line; `None` if the file has none.
+    pub(crate) fn warnings(&self) -> Option<String> {
         // A rule may find the same fault at each node, so only its first finding is shown.
         let (mut findings, mut rules) = (self.findings(), BTreeSet::new());
         // Each unknown key may be a typo that changes the answer.
         let is_typo = |found: &Finding| found.rule.name == "unknown-key";
         findings.retain(|found| is_typo(found) || rules.insert(found.rule.name));
         findings.sort_by_key(|found| (found.rule.severity, !is_typo(found)));
-        let mut warnings: Vec<_> = findings.into_iter().map(|found| found.message).collect();
-        let fits = |count: &usize| *count == 1 || warnings[..*count].concat().len() <= length_max;
-        let shown = (1..=warnings.len()).take_while(fits).count();
-        if let more @ 1.. = warnings.split_off(shown).len() {
-            warnings.push(format!("and {more} more"));
-        }
+        let warnings = findings.iter().map(|found| match &found.help {
+            Some(help) if is_typo(found) => format!("{} ({help})", found.message),
+            _ => found.message.clone(),
+        });
+        (!findings.is_empty()).then(|| warnings.collect::<Vec<_>>().join("; "))
+    }
+
+    /// Returns a sentence that names the keys which the simulation ignores, if there are any.
+    pub(crate) fn ignored_keys(&self) -> Option<String> {
         let ignored = self.config.unsimulated_keys();
-        let notes = [
-            (!warnings.is_empty())
-                .then(|| format!("`ringwright check` warns: {}.", warnings.join("; "))),
-            (!ignored.is_empty())
-                .then(|| format!("The simulation ignores `{}`.", ignored.join("`, `"))),
-        ];
-        notes.into_iter().flatten().collect()
+        (!ignored.is_empty()).then(|| format!("The simulation ignores `{}`.", ignored.join("`, `")))
+    }
+
+    /// Returns the sentences that belong to every answer: the warnings of `ringwright check`, and
+    /// the keys that the simulation ignores.
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        let warnings = self.warnings();
+        let warnings = warnings.map(|text| format!("`ringwright check` warns: {text}."));
+        warnings.into_iter().chain(self.ignored_keys())
     }
 
     /// Returns the number of links, or of corosync 2's rings.

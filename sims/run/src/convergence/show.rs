@@ -50,7 +50,7 @@ pub(super) fn print(results: &Results<'_>, details: bool) -> io::Result<()> {
         .chain(token_sentence(results))
         .chain(warnings(results))
         .chain(file.watchdog_warning(&Vec::new()))
-        .chain(file.notes(usize::MAX));
+        .chain(file.notes());
     for note in notes {
         list_item(out, &note)?;
     }

@@ -33,8 +33,6 @@ const FAULTS: [(Scenario, &str); 4] = [
     (Scenario::Kill, "daemon dies"),
     (Scenario::Hang, "daemon hangs"),
 ];
-/// The most characters for the warnings of `ringwright check`.
-const WARNINGS_LENGTH: usize = 110;
 /// The runs of each fault with five to eight nodes. They hit each node, and take a few seconds.
 const SEEDS: u64 = 30;
 /// The most names in a list.
@@ -131,10 +129,16 @@ fn print(results: &Results<'_>, page: &Path) -> io::Result<()> {
     }
     writeln!(out)?;
     medians(results).print(out)?;
+    if let Some(warnings) = file.warnings() {
+        labelled(out, "Warnings", &format!("{warnings}."))?;
+    }
     let links = (file.links() > 1).then(|| "A cut hits all links of a node.".into());
-    let notes = links.into_iter().chain(file.refusals.iter().cloned());
+    let patient = (file.variants[0].program == Program::Patient)
+        .then(|| "With these timers or quorum options, ringwright waits as corosync does.".into());
+    let notes = patient.into_iter().chain(links);
+    let notes = notes.chain(file.refusals.iter().cloned());
     let notes = notes.chain(file.watchdog_warning(&Vec::new()));
-    let notes: Vec<_> = notes.chain(file.notes(WARNINGS_LENGTH)).collect();
+    let notes: Vec<_> = notes.chain(file.ignored_keys()).collect();
     if !notes.is_empty() {
         labelled(out, "Notes", &notes.join(" "))?;
     }
@@ -219,10 +223,10 @@ fn split_brain(results: &Results<'_>) -> String {
         None if cause == Split::NoProvider => "That happens in every split.".into(),
         None => "Cutting off one node didn't cause it, but other faults can.".into(),
     };
-    let remedy = if cause == Split::TwoNode && file.nodes() > 2 {
-        "Remove `two_node`, which is meant for two nodes."
-    } else {
-        "Only fencing then keeps a service from running twice."
+    let remedy = match (cause, file.nodes()) {
+        (Split::TwoNode, 2) => "Use fencing, or replace `two_node` by a quorum device.",
+        (Split::TwoNode, _) => "Remove `two_node`, which is meant for two nodes.",
+        _ => "Only fencing then keeps a service from running twice.",
     };
     format!("Yes: {cause}. {when} {remedy}")
 }
@@ -252,6 +256,12 @@ fn blocking(results: &Results<'_>) -> String {
     }
     if sentences.is_empty() {
         sentences.push("Not when one node fails.".into());
+        let exclusivity = options.exclusivity();
+        if exclusivity.is_plain() && exclusivity.tie_breaker.is_none() {
+            let votes: u32 = exclusivity.votes.iter().map(|(_, votes)| votes).sum();
+            let needed = votes.max(options.expected_votes) / 2 + 1;
+            sentences.push(format!("Quorum takes {needed} of the {votes} votes."));
+        }
     }
     if options.wait_for_all.unwrap_or(options.two_node) != 0 {
         let key = match options.wait_for_all {
@@ -284,7 +294,7 @@ fn failover(results: &Results<'_>, times: &Sample) -> String {
         "Fencing and starting your services come on top."
     };
     format!(
-        "{}, at most {}, from a node's power failure until the others have a new ring. {rest}",
+        "After a node's power failure, the others have a new ring in {}, at most {}. {rest}",
         seconds(times.median()),
         seconds(times.max())
     )

@@ -264,7 +264,7 @@ impl Advice<'_> {
             .map(|(_, text)| text.into())
             .chain(file.watchdog_warning(&self.timers()))
             .chain(self.limits())
-            .chain(file.notes(usize::MAX))
+            .chain(file.notes())
             .collect()
     }
 
