@@ -133,9 +133,9 @@ fn faults_of_the_network_add_up_and_have_a_direction() {
     cluster.run_for(5 * SECOND);
     let timeline = cluster.timeline();
     let losses: Vec<_> = (timeline.lines())
-        .filter_map(|line| Some(line.strip_prefix("lost ")?.split_once(" of ")?.1))
+        .filter_map(|line| Some(line.strip_prefix("lost ")?.split_once(" from ")?.1))
         .collect();
-    assert_eq!(losses, ["a > b: cut", "c > b: lost at random"]);
+    assert_eq!(losses, ["a to b: cut", "c to b: lost at random"]);
 }
 
 #[test]

@@ -68,7 +68,7 @@ pub fn rings() -> Vec<Subject> {
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo bench --")]
 struct CommandLine {
-    /// Only run the benchmarks whose names contain this text, such as `fast` or `cut/nodes=3`
+    /// Only run the benchmarks whose names contain this text, such as `fast` or `cut|kill`
     filter: Option<String>,
     /// Compare with this baseline if it exists, and then replace it
     #[arg(short, long, value_name = "NAME", default_value = "base")]
@@ -131,7 +131,8 @@ fn read_baseline(path: &Path, line: &CommandLine) -> Result<Baseline, Failure> {
 
 fn run(line: &CommandLine, subjects: &[Subject]) -> Outcome {
     let mut figures = Figure::all(subjects, &line.sizes);
-    figures.retain(|figure| figure.name().contains(line.filter.as_deref().unwrap_or("")));
+    let filter = line.filter.as_deref().unwrap_or("");
+    figures.retain(|figure| filter.split('|').any(|text| figure.name().contains(text)));
     if figures.is_empty() {
         return Err(Failure::new(
             "no benchmark has such a name; see `cargo bench -- --list`",

@@ -181,7 +181,8 @@ pub(crate) fn publish(
         "Mean simulated time until all healthy nodes agree on the members: after all nodes start \
          (cold-start), a process is killed (kill), a node is cut off (cut), and it is reachable \
          again (heal). Shorter timers have a price: `exclusions` counts the healthy nodes that are \
-         excluded if some host stalls every {STALL_INTERVAL} s, for 0.01 to {STALL_MAX} s."
+         excluded if some host stalls every {STALL_INTERVAL} s, for 0.01 to {STALL_MAX} s. That is far \
+         more often than in the README's plot, so that a short run shows differences."
     );
     let (table, mut verdict) = (overview(figures), verdict(figures, line.baseline_name()));
     if line.baseline.is_none() {

@@ -72,30 +72,27 @@ impl Film {
         });
         let style: String = style.collect();
         let head = format!("<style>:root {{ color-scheme: light dark; }}\n{style}</style>\n");
-        draw::svg(&self.title, self.last_scene(), &head)
-    }
-
-    fn last_scene(&self) -> &Scene {
-        &self.scenes[self.scenes.len() - 1].1
+        draw::svg(&self.title, &self.scenes[self.scenes.len() - 1].1, &head)
     }
 }
 
-/// Returns the HTML that shows films side by side, with one play button and one slider. It opens on
-/// their end. The page also needs [`STYLE`] and [`SCRIPT`].
+/// Returns the HTML that shows films side by side, with one play button and one slider. It opens at
+/// the time `opening`. The page also needs [`STYLE`] and [`SCRIPT`].
 #[must_use]
-pub fn player(films: &[Film], until: Duration) -> String {
-    let end = until.as_millis() + u128::from(!until.subsec_nanos().is_multiple_of(1_000_000));
+pub fn player(films: &[Film], until: Duration, opening: Duration) -> String {
+    let [end, start] = [until, opening].map(|time| time.as_nanos().div_ceil(1_000_000));
     let mut html = format!(
         "<cluster-player><div class=\"controls\"><button type=\"button\">Play</button>\
-         <input type=\"range\" aria-label=\"Simulated time\" max=\"{end}\" value=\"{end}\">\
+         <input type=\"range\" aria-label=\"Simulated time\" max=\"{end}\" value=\"{start}\">\
          <output></output></div><div class=\"films\">\n"
     );
     for film in films {
-        let last = draw::svg(&film.title, film.last_scene(), "");
+        let shown = film.scenes.partition_point(|(at, _)| *at <= opening) - 1;
+        let first = draw::svg(&film.title, &film.scenes[shown].1, "");
         let caption = escape(&film.caption);
         let _ = writeln!(
             html,
-            "<figure><div>{last}</div><figcaption>{caption}</figcaption>"
+            "<figure><div>{first}</div><figcaption>{caption}</figcaption>"
         );
         for (at, scene) in &film.scenes {
             let (at, svg) = (at.as_millis(), draw::svg(&film.title, scene, ""));

@@ -7,7 +7,7 @@ customElements.define("cluster-player", class extends HTMLElement {
     [this.button, this.slider, this.clock] = this.querySelector(".controls").children;
     this.button.onclick = () => this.frame ? this.pause() : this.play(this.time < this.end ? this.time : 0);
     this.slider.oninput = () => { this.pause(); this.show(this.time); };
-    this.show(this.end);
+    this.show(this.time);
   }
   disconnectedCallback() { this.pause(); }
 

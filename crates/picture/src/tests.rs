@@ -95,7 +95,7 @@ fn a_film_is_bounded_ends_as_its_run_does_and_escapes_names() {
         scene.machines[0].name = format!("<i>{}", at.as_millis());
         scene
     });
-    let html = player(&[film], until);
+    let html = player(&[film], until, until);
     assert_eq!(html.matches("<template").count(), 501);
     assert!(html.contains("&lt;i&gt;99999") && !html.contains("<i>") && !html.contains("<b>"));
 }

@@ -24,10 +24,11 @@ const SETTING: &str = "A student ran corosync on three machines. It joins them i
     the student's corosync.conf.";
 const FAULT: &str = "Another machine, such as a forgotten VM, has master1's IP address too, and \
     gets master2's packets. That is likely, but not proven.";
-const WHY: &str = "master2 can't reach master1, so master1 stays out. The other two are a \
-    majority, but the file's `two_node: 1` makes corosync wait for all three.";
-const OURS: &str = "The path is still broken, so master1 or master2 has to stay out. But ringwright \
-    ignores `two_node` for three machines, so the majority serves.";
+const WHY: &str = "All members of a ring must reach each other. master2 can't reach master1, so \
+    master1 stays out. The other two are a majority, but the file's `two_node: 1`, which is meant \
+    for pairs, makes a starting corosync wait for all machines.";
+const OURS: &str = "The path is still broken, so master1 or master2 stays out, whichever comes \
+    later. But ringwright ignores `two_node` for three machines, so the majority serves.";
 const HEAD: [&str; 4] = ["What helps", "quorum", "no quorum", "floating IP"];
 
 /// Returns a row of the table: the rings with and without quorum, and the address's holder.
@@ -99,7 +100,7 @@ pub fn tell(subject: &Subject, path: &Path) -> Outcome {
     labelled(
         out,
         "Try next",
-        "`cargo run -- --timeline` lists every event of this start.",
+        "`cargo run -- --timeline` lists every event, and `cargo run -- --help` other faults.",
     )?;
     labelled(
         out,

@@ -16,7 +16,7 @@ use ringwright_step::{Implementation, World};
 
 use crate::options::RunOptions;
 use crate::pages::html::{self, Page};
-use crate::pages::{figure, film, story};
+use crate::pages::{before_repair, figure, film, story};
 use crate::subject::{SCRIPT, Subject};
 use crate::{SIM_RUN, UNEXPECTED, text};
 
@@ -233,7 +233,8 @@ impl Report {
                     out,
                     "{BOLD}overlap        {BOLD:#}  from {begin} to {end}: {what}"
                 )?;
-                writeln!(out, "{:17}The floating address was never on two nodes.", "")?;
+                let why = "One view was out of date. The floating address was never on two nodes.";
+                writeln!(out, "{:17}{why}", "")?;
             }
         }
         if alarms.is_empty() && self.expected.is_empty() && self.run.violation.is_none() {
@@ -282,7 +283,8 @@ impl Report {
         let sentence = self.subject.description();
         page.text(&format!("{}: {sentence}.", self.subject.name));
         let runs = [&self.run].into_iter().chain(ours);
-        page.films(&runs.map(|run| &run.timeline).collect::<Vec<_>>());
+        let timelines: Vec<_> = runs.map(|run| &run.timeline).collect();
+        page.films_at(&timelines, before_repair(timelines[0]));
         page.text(&format!("{}.", self.conditions()));
         page.text(&format!("At the end: {}.", self.result().join("; ")));
         if !self.remedied.is_empty() {

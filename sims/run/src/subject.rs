@@ -217,7 +217,7 @@ impl Subject {
         let software = story::implementation(self.implementation);
         let conf = match self.conf {
             _ if self.schedule().is_some() => "a random cluster",
-            None => "the report's corosync.conf",
+            None => "the student's corosync.conf",
             Some(_) => "another corosync.conf",
         };
         let mut text = format!("{software}, {conf}");

@@ -86,6 +86,15 @@ fn the_pictures_of_the_readme_are_current() {
 }
 
 #[test]
+fn the_page_of_a_repaired_fault_opens_on_that_fault() {
+    let directory = tempfile::tempdir().unwrap();
+    simulate(directory.path(), &["cut", "--as", "ringwright"]);
+    let page = fs::read_to_string(directory.path().join("target/timeline.html")).unwrap();
+    let opening = page.split_once("<figcaption>").unwrap().0;
+    assert!(opening.contains("master2 and master3 have quorum."));
+}
+
+#[test]
 fn a_page_gives_the_failover_time_of_both_daemons() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("own.conf"), conf(3, "", "")).unwrap();

@@ -43,7 +43,7 @@ impl Cluster {
         for ((from, to, cause), count) in losses {
             let name = |id| self.hosts.get(&id).map_or("?", |host| &host.name);
             let (from, to) = (name(from), name(to));
-            let _ = writeln!(text, "lost {count} of {from} > {to}: {cause}");
+            let _ = writeln!(text, "lost {count} packets from {from} to {to}: {cause}");
         }
         text + &self.state()
     }

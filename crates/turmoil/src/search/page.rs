@@ -169,7 +169,7 @@ fn render(page: &mut String, name: &str, run: &Run, report: &str) -> fmt::Result
     )?;
     let end = run.time.max(Duration::from_millis(1));
     if !run.work.nodes.is_empty() {
-        let picture = player(&[film(run)], end);
+        let picture = player(&[film(run)], end, end);
         writeln!(
             page,
             "<style>{STYLE}</style>{picture}<script>{SCRIPT}</script>"

@@ -176,8 +176,17 @@ pub fn film(title: &str, timeline: &Timeline) -> Film {
     film
 }
 
-/// Says how long the last fault took to overcome, and the repair that followed it.
-fn caption(timeline: &Timeline, commands: &[(Micros, ScriptCommand)]) -> String {
+/// Returns the last millisecond in which the last fault is in force, or else the end of the run.
+pub(crate) fn before_repair(timeline: &Timeline) -> Duration {
+    let (fault, repairs) = last_fault(&commands(timeline));
+    // A machine that merely starts late repairs nothing.
+    let repair = repairs.first().filter(|_| fault > 0);
+    let before = repair.map(|at| at.saturating_sub(1000));
+    Duration::from_micros(before.unwrap_or(timeline.until))
+}
+
+/// Returns the time of the last fault, or 0 if there is none, and the times of the later repairs.
+fn last_fault(commands: &[(Micros, ScriptCommand)]) -> (Micros, Vec<Micros>) {
     let is_repair = |command: &ScriptCommand| match command {
         ScriptCommand::Link { link, .. } => damage(link).is_none(),
         ScriptCommand::Twin { on, .. } => !on,
@@ -186,11 +195,13 @@ fn caption(timeline: &Timeline, commands: &[(Micros, ScriptCommand)]) -> String 
     };
     let mut faults = commands.iter().filter(|(_, command)| !is_repair(command));
     let fault = faults.next_back().map_or(0, |(at, _)| *at);
-    let later: Vec<_> = commands
-        .iter()
-        .map(|(at, _)| *at)
-        .filter(|at| *at > fault)
-        .collect();
+    let later = commands.iter().map(|(at, _)| *at).filter(|at| *at > fault);
+    (fault, later.collect())
+}
+
+/// Says how long the last fault took to overcome, and the repair that followed it.
+fn caption(timeline: &Timeline, commands: &[(Micros, ScriptCommand)]) -> String {
+    let (fault, later) = last_fault(commands);
     let second = |at: Micros| Duration::from_micros(at).as_secs_f64();
     let lead = match fault {
         0 => "From the start".into(),

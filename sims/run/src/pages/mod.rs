@@ -12,4 +12,5 @@ mod film;
 pub mod html;
 pub mod story;
 
+pub(crate) use film::before_repair;
 pub use film::film;

@@ -110,13 +110,19 @@ impl Page {
         self
     }
 
-    /// Adds the pictures of these runs side by side, with a play button and a slider.
+    /// Adds the pictures of these runs side by side, with a play button and a slider. They open on
+    /// their end.
     pub fn films(&mut self, timelines: &[&Timeline]) -> &mut Self {
+        self.films_at(timelines, Duration::MAX)
+    }
+
+    /// Like [`Page::films`], but the pictures open at the time `opening`.
+    pub(crate) fn films_at(&mut self, timelines: &[&Timeline], opening: Duration) -> &mut Self {
         let film = |timeline: &&Timeline| film(&story::software_of(timeline), timeline);
         let films: Vec<_> = timelines.iter().map(film).collect();
         let until = timelines.iter().map(|timeline| timeline.until).max();
         let until = Duration::from_micros(until.unwrap_or(0));
-        self.body += &ringwright_picture::player(&films, until);
+        self.body += &ringwright_picture::player(&films, until, opening.min(until));
         self
     }
 

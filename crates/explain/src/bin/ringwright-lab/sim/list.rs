@@ -39,7 +39,7 @@ pub(crate) fn table(out: &mut dyn Write) -> io::Result<()> {
     )?;
     writeln!(
         out,
-        "master1 to master3 are nodes 1 to 3; the report's corosync.conf names them primary, secondary, terciary.\n\
+        "master1 to master3 are nodes 1 to 3; the student's file names them primary, secondary, terciary.\n\
          On another file they are the first node, the second, and all others."
     )
 }
