@@ -44,8 +44,8 @@ def replay(name, subject, options, *counts):
     return Part(name, subject, f'{build} && "$CARGO_TARGET_DIR/sim/replay" {options} --seeds {{}}', RINGS, seeds(*counts))
 
 
-def search(name, subject, test, *counts, environment=""):
-    return Part(name, subject, f"{environment} RINGWRIGHT_SCHEDULES={{}} {SIMULATE} {test} -- --nocapture", SIMULATIONS, seeds(*counts))
+def search(name, subject, test, *counts, environment="", options=""):
+    return Part(name, subject, f"{environment} RINGWRIGHT_SCHEDULES={{}} {SIMULATE} {test} -- --nocapture{options}", SIMULATIONS, seeds(*counts))
 
 
 def task(name, subject, *inputs, lane=HOSTS):
@@ -88,7 +88,9 @@ PARTS = [
            environment="RINGWRIGHT_ENVIRONMENT_FAULTS=FenceDevice"),
     search("patient", "patient rings beside the model of corosync", "no_fault_costs", 1000, 1),
     search("lasting", "failovers while another fault lasts", "a_lasting_fault", 200, 1),
-    search("downlinks", "rings that form while some nodes hear only each other", "hear_only_each_other", 2000, 4),
+    # The test's twin on turmoil takes several times as long for each seed. The gate runs its first seeds.
+    search("downlinks", "rings that form while some nodes hear only each other", "hear_only_each_other", 2000, 4,
+           options=" --skip on_turmoil"),
     search("senders", "the sender lease", "in_any_rhythm", 1000, 1),
     search("wrap", "random schedules with counters that wrap", "tells_a_wrapping_ring", 1000, 1),
     Part("ring-change", "every placement of two faults in a change of the ring", f"{SIMULATE} two_faults_{{}} -- --ignored --nocapture", SIMULATIONS,
