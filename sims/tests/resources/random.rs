@@ -582,6 +582,13 @@ fn no_schedule_violates_a_property() {
     );
 }
 
+/// In this schedule, a node learns of a quorum device's vote from the last message that it recovers
+/// of a broken ring. The checker `quorum` fails if the node reports that after its next ring.
+#[test]
+fn quorum_from_a_recovered_message_is_reported_before_the_next_ring() {
+    run(2541, environment_faults_of(2541));
+}
+
 /// Runs a schedule, and returns its cluster and its digest.
 pub(crate) fn digest(seed: u64) -> (Settings, Digest) {
     let (_, cluster) = run(seed, environment_faults_of(seed));

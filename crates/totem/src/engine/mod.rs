@@ -514,6 +514,9 @@ impl Engine {
         }
         self.version.init();
         self.groups.sync_init(&self.transitional, members);
+        // A message from the recovery may have changed the previous ring's quorum. If that were
+        // reported after the new ring, it would pass for the quorum of the new ring.
+        self.take_quorum_outputs();
         if let Some(quorum) = &mut self.quorum {
             quorum.sync_init(self.now, members, *ring_id);
         }
