@@ -37,7 +37,7 @@ pub use id::NodeId;
 
 /// A map whose entries lie in a vector, in ascending order of their keys. Each method behaves like
 /// `BTreeMap`'s method of the same name.
-#[derive(Clone, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct VecMap<K, V>(Vec<(K, V)>);
 
 impl<K, V> VecMap<K, V> {
@@ -84,6 +84,11 @@ impl<K, V> VecMap<K, V> {
     /// Like [`VecMap::values`], but the values can be changed.
     pub fn values_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut V> {
         self.0.iter_mut().map(|(_, value)| value)
+    }
+
+    /// Like [`VecMap::values`], but takes the values out of the map.
+    pub fn into_values(self) -> impl DoubleEndedIterator<Item = V> {
+        self.0.into_iter().map(|(_, value)| value)
     }
 
     /// Keeps only the entries for which `keep` returns true. It sees them in ascending order of

@@ -40,6 +40,7 @@ proptest! {
             prop_assert_eq!(ours.contains_key(&key), model.contains_key(&key));
         }
         prop_assert_eq!(format!("{ours:?}"), format!("{model:?}"));
+        prop_assert!(ours.into_values().eq(model.into_values()));
     }
 
     #[test]

@@ -3,12 +3,12 @@
 //! Both engines append to a [`History`]. The checkers in [`check`](crate::check) read it, and so do
 //! [`narrate`](crate::narrate) and [`timeline`](crate::timeline), which present it to people.
 
-use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_node::unstable::manager;
 use ringwright_totem::group::{self, Process, Reason};
 use ringwright_totem::{Event, GroupName, Instant, NodeId};
@@ -226,7 +226,7 @@ impl History {
         &mut self,
         at: Instant,
         incarnation: Incarnation,
-        [before, after]: [&BTreeMap<String, HeldResource>; 2],
+        [before, after]: [&VecMap<String, HeldResource>; 2],
         true_time: impl Fn(Instant) -> Instant,
     ) {
         let alone = after.iter().filter(|(_, held)| !held.is_clone);

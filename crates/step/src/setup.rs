@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use ringwright_conf::{Config, CorosyncVersion, IpVersion, Node, Parsed, Transport};
+use ringwright_map::VecMap;
 use ringwright_totem::NodeId;
 
 use crate::implementation::Implementation;
@@ -121,9 +122,9 @@ impl Machine {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Setup {
     /// The machines.
-    pub machines: BTreeMap<NodeId, Machine>,
+    pub machines: VecMap<NodeId, Machine>,
     /// Other files that a script can assign to a machine, by name.
-    pub files: BTreeMap<String, Arc<str>>,
+    pub files: VecMap<String, Arc<str>>,
 }
 
 /// The reason why a file doesn't describe any machines.
@@ -158,7 +159,7 @@ impl Setup {
         let mut hosts = hosts.clone();
         let config = parse_and_resolve(text, &mut hosts);
         let conf: Arc<str> = text.into();
-        let mut machines = BTreeMap::new();
+        let mut machines = VecMap::new();
         for node in &config.nodes {
             let addresses = addresses(node, &config, &hosts);
             let (false, Some(id)) = (addresses.is_empty(), node.id) else {
@@ -186,7 +187,7 @@ impl Setup {
                 SetupError::NoNodes
             });
         }
-        let files = BTreeMap::new();
+        let files = VecMap::new();
         Ok(Self { machines, files })
     }
 

@@ -3,9 +3,9 @@
 //! `ringwright sim sweep` and the scenario tests use it. No history is kept, so the number of seeds
 //! isn't limited by memory.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use crate::scenario::{Case, Run};
@@ -19,10 +19,10 @@ pub struct Summary {
     /// The number of runs.
     pub runs: u64,
     /// How often each [observed](Run::seen) outcome occurred.
-    pub outcomes: BTreeMap<Outcome, Tally>,
+    pub outcomes: VecMap<Outcome, Tally>,
     /// How often each expectation was unmet or each property violated. The keys omit the times, so
     /// that equal failures are counted together.
-    pub failures: BTreeMap<String, Tally>,
+    pub failures: VecMap<String, Tally>,
 }
 
 /// How many runs had one result, and a seed that reproduces it.
@@ -81,7 +81,7 @@ fn ratio(part: u64, whole: u64) -> f64 {
 }
 
 /// Adds `more` to the tally for `key`.
-fn tally<K: Ord>(tallies: &mut BTreeMap<K, Tally>, key: K, more: Tally) {
+fn tally<K: Ord>(tallies: &mut VecMap<K, Tally>, key: K, more: Tally) {
     let known = tallies.entry(key).or_insert(Tally { count: 0, ..more });
     known.count += more.count;
     known.seed = known.seed.min(more.seed);

@@ -1,7 +1,8 @@
 //! Collects the signs of why members leave, for [`Ring::left`]. The ring itself needs no reasons.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 
+use ringwright_map::VecMap;
 use ringwright_totem::ring::{self, Configuration, GatherReason};
 use ringwright_totem::{LinkHint, NodeId};
 
@@ -12,7 +13,7 @@ use crate::event::{LeaveReason, Ring};
 pub(super) struct Departures {
     pub(super) members: BTreeSet<NodeId>,
     /// The best reason so far for each member that may have left.
-    signs: BTreeMap<NodeId, LeaveReason>,
+    signs: VecMap<NodeId, LeaveReason>,
     /// The members that the transitional configuration lacks, until the next ring is installed.
     left: BTreeSet<NodeId>,
 }

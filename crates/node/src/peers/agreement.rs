@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use core::net::SocketAddr;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::timing::{Timing, TimingKeys};
 use ringwright_totem::{self as totem, Instant, NodeId, RingId};
@@ -171,7 +172,7 @@ pub struct Agreement {
     /// The installed ring, and its members.
     ring: (RingId, Vec<NodeId>),
     /// The last status of each other member on this ring.
-    heard: BTreeMap<NodeId, Status>,
+    heard: VecMap<NodeId, Status>,
     /// The nodes that have asked for this node's status on this ring.
     askers: BTreeSet<NodeId>,
     /// When to ask for the missing statuses, and the pause until the following request.
@@ -220,7 +221,7 @@ impl Agreement {
             list,
             storing: None,
             ring: Default::default(),
-            heard: BTreeMap::new(),
+            heard: VecMap::new(),
             askers: BTreeSet::new(),
             poll: None,
             lingering: BTreeMap::new(),

@@ -7,6 +7,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::NodeId;
 
 use super::hold_off::{HoldOff, Observation};
@@ -59,7 +60,7 @@ pub(super) struct Publisher {
     /// The attributes that stand for the program's declaration.
     declared: BTreeMap<String, String>,
     /// After how many failures each declared resource leaves this node, and its pauses since.
-    hold_offs: BTreeMap<String, (u32, HoldOff)>,
+    hold_offs: VecMap<String, (u32, HoldOff)>,
     /// True if the program wants this node on standby.
     pub(super) wants_standby: bool,
     /// Scores, cleanups and confirmations, each with the time at which it is given up.
@@ -70,7 +71,7 @@ pub(super) struct Publisher {
     /// False if nothing has happened since no change was found to be needed.
     pub(super) is_stale: bool,
     /// What `wanted` was made from: the contributions, the goal, and the configuration's digest.
-    sources: Option<(BTreeMap<NodeId, Contribution>, Roster, u64)>,
+    sources: Option<(VecMap<NodeId, Contribution>, Roster, u64)>,
     /// The union as a configuration; `None` if it can't be put into force.
     wanted: Option<StoredCib>,
     /// The conflicts that have been reported.
@@ -84,7 +85,7 @@ impl Publisher {
             me,
             listed,
             declared: BTreeMap::new(),
-            hold_offs: BTreeMap::new(),
+            hold_offs: VecMap::new(),
             wants_standby: false,
             orders: VecDeque::new(),
             in_flight: None,
@@ -266,7 +267,7 @@ impl Publisher {
         let contribution = |(id, status): (&NodeId, &NodeStatus)| {
             Some((*id, Declaration::contribution(&status.attributes)?))
         };
-        let all: BTreeMap<_, _> = members(manager).filter_map(contribution).collect();
+        let all: VecMap<_, _> = members(manager).filter_map(contribution).collect();
         // All members compute the same union, so only one of them submits it.
         let is_author = all.keys().next() == Some(&self.me);
         let digest = xxhash_rust::xxh3::xxh3_64(config.text().as_bytes());
@@ -285,7 +286,7 @@ impl Publisher {
         })
     }
 
-    fn merge(&mut self, all: &BTreeMap<NodeId, Contribution>, old: &StoredCib, is_author: bool) {
+    fn merge(&mut self, all: &VecMap<NodeId, Contribution>, old: &StoredCib, is_author: bool) {
         self.wanted = None;
         // A configuration without the mark was written by an operator, and must not be overwritten.
         if old.version().epoch > 0 && old.option(MARK.0) != Some(MARK.1) {

@@ -15,6 +15,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::net::IpAddr;
 
+use ringwright_map::VecMap;
 use ringwright_scheduler::cib::options::ACCEPT_TWO_HOLDERS;
 use ringwright_scheduler::cib::{Cib, CibBuilder, Expression, INFINITY, Location, Primitive, Rule};
 use ringwright_scheduler::{Options, Verb, cib, place};
@@ -62,7 +63,7 @@ struct Offer<'a> {
 #[derive(Debug, Default)]
 pub(super) struct Union {
     /// Each resource, with the digest of its line, and the members that declare it.
-    resources: BTreeMap<String, (Resource, String, BTreeSet<NodeId>)>,
+    resources: VecMap<String, (Resource, String, BTreeSet<NodeId>)>,
     constraints: Vec<Constraint>,
     can_fence: bool,
     /// For each resource that the members declare differently, a sentence that says so.
@@ -79,7 +80,7 @@ impl Union {
     /// Where they differ, the line that is `in_force` stays while any available member has that
     /// line. So a rolling upgrade or a rollback changes a resource once, when the last node with
     /// the old line stops. Otherwise the line of the lowest id wins.
-    pub(super) fn new(members: &BTreeMap<NodeId, Contribution>, in_force: &Cib) -> Self {
+    pub(super) fn new(members: &VecMap<NodeId, Contribution>, in_force: &Cib) -> Self {
         let mut offers = BTreeMap::<&str, Vec<Offer<'_>>>::new();
         for (node, member) in members {
             for line in member.text.lines() {

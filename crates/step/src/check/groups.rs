@@ -5,8 +5,9 @@
 //! Source: `cpg_initialize(3)`, `cpg_confchg_fn_t`. [`super::virtual_synchrony`] checks that all
 //! members see the same.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use ringwright_map::VecMap;
 use ringwright_totem::group::{Process, Reason};
 use ringwright_totem::{Event, GroupName, NodeId};
 
@@ -20,7 +21,7 @@ const PROPERTY: &str = "groups";
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     for (incarnation, entries) in history.by_incarnation() {
         let mut ring: Vec<NodeId> = Vec::new();
-        let mut groups: BTreeMap<GroupName, Vec<Process>> = BTreeMap::new();
+        let mut groups: VecMap<GroupName, Vec<Process>> = VecMap::new();
         for (at, kind) in entries {
             match kind {
                 RecordKind::Event(Event::Regular(next)) => ring.clone_from(&next.members),

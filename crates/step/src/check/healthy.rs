@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::{Event, Instant, NodeId};
 
 use super::{Violation, ensure};
@@ -128,7 +129,7 @@ impl Healthy {
 #[must_use]
 pub fn outages(history: &History, end: Instant) -> Vec<(&str, Range<Instant>)> {
     // For each resource, its last holder and the time until which that machine holds it.
-    let mut held: BTreeMap<&str, (NodeId, Instant)> = BTreeMap::new();
+    let mut held: VecMap<&str, (NodeId, Instant)> = VecMap::new();
     let mut outages = Vec::new();
     for record in history.records.iter().take_while(|it| it.at <= end) {
         let node = record.incarnation.node;

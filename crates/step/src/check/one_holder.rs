@@ -4,8 +4,7 @@
 //! everything else until it is stopped. Source: docs/internals/invariants.md, which also lists the
 //! exceptions, such as leases that are switched off.
 
-use std::collections::BTreeMap;
-
+use ringwright_map::VecMap;
 use ringwright_totem::{Instant, NodeId};
 
 use super::{Violation, ensure};
@@ -21,7 +20,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     }
     // For each resource and holder, the end of the lease; `None` if the resource is held without
     // one.
-    let mut held: BTreeMap<(&str, NodeId), Option<Instant>> = BTreeMap::new();
+    let mut held: VecMap<(&str, NodeId), Option<Instant>> = VecMap::new();
     for record in &history.records {
         let node = record.incarnation.node;
         match &record.kind {

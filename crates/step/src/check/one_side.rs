@@ -21,9 +21,10 @@
 //! A node only counts its votes again when its own message has gone round the ring, so each bound
 //! is longer by the token timeout.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::quorum::TwoNode;
 use ringwright_totem::{Event, Instant, NodeId, ring};
 
@@ -41,7 +42,7 @@ pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
     if !applies_to(settings) {
         return Ok(());
     }
-    let mut quorate: BTreeMap<NodeId, &[NodeId]> = BTreeMap::new();
+    let mut quorate: VecMap<NodeId, &[NodeId]> = VecMap::new();
     let mut overlaps = Overlaps::new(history, settings);
     for record in &history.records {
         let node = record.incarnation.node;
@@ -99,14 +100,14 @@ struct Overlaps<'a> {
     /// The largest error of a clock, in parts per million.
     clock_error: u32,
     /// Each pair with the lower id first, and the time since which both nodes are quorate.
-    pairs: BTreeMap<[NodeId; 2], Instant>,
+    pairs: VecMap<[NodeId; 2], Instant>,
     /// The nodes that are forming a ring.
     forming: BTreeSet<NodeId>,
     /// The nodes that are paused.
     paused: BTreeSet<NodeId>,
     /// The nodes that haven't counted the votes of their ring yet, each with the time at which it
     /// installed the ring.
-    synchronising: BTreeMap<NodeId, Instant>,
+    synchronising: VecMap<NodeId, Instant>,
 }
 
 impl<'a> Overlaps<'a> {
@@ -128,10 +129,10 @@ impl<'a> Overlaps<'a> {
             history,
             device,
             clock_error: settings.clock_error,
-            pairs: BTreeMap::new(),
+            pairs: VecMap::new(),
             forming: BTreeSet::new(),
             paused: BTreeSet::new(),
-            synchronising: BTreeMap::new(),
+            synchronising: VecMap::new(),
         }
     }
 

@@ -11,6 +11,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringwright_map::VecMap;
 use ringwright_totem::{Event, GroupName};
 
 use super::{Violation, ensure};
@@ -29,7 +30,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
         let (mut ring, mut is_transitional) = (None, false);
         let mut local: BTreeSet<&GroupName> = BTreeSet::new();
         // The last message in each group, if this node has to deliver the group's next message.
-        let mut last: BTreeMap<&GroupName, Option<MessageId>> = BTreeMap::new();
+        let mut last: VecMap<&GroupName, Option<MessageId>> = VecMap::new();
         for (at, kind) in entries {
             match kind {
                 RecordKind::Event(Event::Transitional(_)) => is_transitional = true,

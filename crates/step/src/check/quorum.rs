@@ -8,8 +8,7 @@
 //! exception for a cluster of two, and isn't checked. With `last_man_standing`, half of the votes
 //! of a member's earlier quorate ring are enough. Source: votequorum(5).
 
-use std::collections::BTreeMap;
-
+use ringwright_map::VecMap;
 use ringwright_totem::quorum::Options;
 use ringwright_totem::ring::Configuration;
 use ringwright_totem::{Event, NodeId};
@@ -28,12 +27,12 @@ pub fn is_majority(members: usize, options: &Options) -> bool {
 
 /// Checks a history.
 pub fn check(history: &History, settings: &Settings) -> Result<(), Violation> {
-    let options: BTreeMap<_, _> = (settings.ids().into_iter())
+    let options: VecMap<_, _> = (settings.ids().into_iter())
         .map(|node| (node, settings.quorum_of(node)))
         .collect();
-    let mut installed = BTreeMap::<NodeId, &Configuration>::new();
+    let mut installed = VecMap::<NodeId, &Configuration>::new();
     // For each running node, the fewest votes with which it has had quorum.
-    let mut fewest_votes = BTreeMap::<NodeId, u32>::new();
+    let mut fewest_votes = VecMap::<NodeId, u32>::new();
     for record in &history.records {
         let (at, incarnation, node) = (record.at, record.incarnation, record.incarnation.node);
         match &record.kind {

@@ -4,8 +4,9 @@
 //! its store, its ring sequences increase until they wrap around at the maximum; fencing tokens
 //! rely on that. Source: "The Totem single-ring ordering and membership protocol", section 5.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use ringwright_map::VecMap;
 use ringwright_totem::Event;
 use ringwright_totem::ring::RING_SEQ_MAX;
 
@@ -18,9 +19,9 @@ const PROPERTY: &str = "ring_ids";
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    let mut members = BTreeMap::new();
+    let mut members = VecMap::new();
     let mut installed = BTreeSet::new();
-    let mut last = BTreeMap::new();
+    let mut last = VecMap::new();
     for record in &history.records {
         let (at, incarnation) = (record.at, record.incarnation);
         if matches!(record.kind, RecordKind::Started(Store::Lost)) {

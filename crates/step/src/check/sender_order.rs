@@ -8,6 +8,7 @@
 
 use std::collections::BTreeMap;
 
+use ringwright_map::VecMap;
 use ringwright_totem::GroupName;
 use ringwright_totem::group::Process;
 
@@ -21,9 +22,9 @@ const PROPERTY: &str = "sender_order";
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
     let predecessors = predecessors(history);
     for (incarnation, entries) in history.by_incarnation() {
-        let mut latest = BTreeMap::new();
+        let mut latest = VecMap::new();
         // The last message of each member that has stayed in the group since.
-        let mut unbroken: BTreeMap<(&GroupName, Process), MessageId> = BTreeMap::new();
+        let mut unbroken: VecMap<(&GroupName, Process), MessageId> = VecMap::new();
         for (at, kind) in entries {
             match kind {
                 RecordKind::Delivered {
@@ -65,7 +66,7 @@ pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
 
 /// Returns for each accepted message the previous one of the same process to the same group.
 fn predecessors(history: &History) -> BTreeMap<MessageId, MessageId> {
-    let (mut last, mut predecessors) = (BTreeMap::new(), BTreeMap::new());
+    let (mut last, mut predecessors) = (VecMap::new(), BTreeMap::new());
     for record in &history.records {
         if let RecordKind::Sent(message) = record.kind {
             let sent = &history.sent[message.0 as usize];

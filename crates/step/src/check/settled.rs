@@ -5,8 +5,9 @@
 //! membership algorithm); votequorum(5) for the verdict: a majority is quorate, unless
 //! `wait_for_all` is still waiting to see every node once.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use ringwright_map::VecMap;
 use ringwright_totem::ring::PhaseName;
 use ringwright_totem::{Event, NodeId};
 
@@ -82,8 +83,8 @@ pub fn in_one_ring<W: World>(world: &W, settings: &Settings) -> Result<(), Viola
 /// Returns true if each message that any node has delivered in the current ring has reached all
 /// members of its group. The sender delivers a message first, so [`check`] alone doesn't show this.
 pub(crate) fn is_delivered_everywhere(history: &History) -> bool {
-    let mut groups = BTreeMap::<_, BTreeSet<NodeId>>::new();
-    let mut missing = BTreeMap::<_, BTreeSet<NodeId>>::new();
+    let mut groups = VecMap::<_, BTreeSet<NodeId>>::new();
+    let mut missing = VecMap::<_, BTreeSet<NodeId>>::new();
     for record in &history.records {
         let node = record.incarnation.node;
         match &record.kind {

@@ -7,8 +7,9 @@
 //! Source: "Extended virtual synchrony", specification 4 (failure atomicity); Birman, Joseph,
 //! "Exploiting virtual synchrony in distributed systems" (1987).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use ringwright_map::VecMap;
 use ringwright_totem::group::Process;
 use ringwright_totem::{Event, GroupName, Instant, NodeId, RingId};
 
@@ -44,7 +45,7 @@ struct RingPeriod {
     /// The time at which the next ring was installed.
     until: Instant,
     /// The observations by group, for groups with local processes the whole time.
-    seen: BTreeMap<GroupName, Vec<Observation>>,
+    seen: VecMap<GroupName, Vec<Observation>>,
     /// True once the services have synchronised in this ring. Group memberships are only compared
     /// from then on.
     synchronised: bool,
@@ -56,7 +57,7 @@ struct RingPeriod {
 
 /// Checks a history.
 pub fn check(history: &History, _: &Settings) -> Result<(), Violation> {
-    let mut by_move: BTreeMap<(Option<RingId>, Option<RingId>), Vec<RingPeriod>> = BTreeMap::new();
+    let mut by_move: VecMap<(Option<RingId>, Option<RingId>), Vec<RingPeriod>> = VecMap::new();
     for (incarnation, entries) in history.by_incarnation() {
         for stay in ring_periods(incarnation, &entries) {
             by_move

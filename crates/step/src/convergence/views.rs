@@ -2,9 +2,10 @@
 //! time without agreement, the number of views, and the exclusions of healthy nodes. It treats all
 //! protocols alike.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_totem::NodeId;
 
 use super::spans::{Spans, uncovered};
@@ -68,7 +69,7 @@ impl ObservedNode {
 #[derive(Debug, Default)]
 pub(super) struct Views {
     /// Every node of the cluster.
-    nodes: BTreeMap<NodeId, ObservedNode>,
+    nodes: VecMap<NodeId, ObservedNode>,
     /// True if the views are Totem rings, which stop working while any member is silent.
     has_rings: bool,
     /// The times in which all healthy nodes had the same, correct view.

@@ -7,9 +7,9 @@
 //! gets a position before that of a command that was answered earlier, and no read misses such a
 //! position.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::ReplicaId;
 
 /// A guarantee that applications can rely on. An *item* is a leadership or a shard, and a *term* is
@@ -44,7 +44,7 @@ struct Ledger {
 #[derive(Clone, Debug, Default, Hash)]
 struct Owner {
     /// The owned items, by fencing token.
-    items: BTreeMap<u64, Item>,
+    items: VecMap<u64, Item>,
     /// The end of the process's lease, in true time.
     until: Duration,
 }
@@ -53,11 +53,11 @@ struct Owner {
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Judge {
     /// The lists, by replica.
-    ledgers: BTreeMap<ReplicaId, Ledger>,
+    ledgers: VecMap<ReplicaId, Ledger>,
     /// The processes that run, by the numbers of their machines.
-    owners: BTreeMap<u32, Owner>,
+    owners: VecMap<u32, Owner>,
     /// The latest fencing token of each item.
-    tokens: BTreeMap<Item, u64>,
+    tokens: VecMap<Item, u64>,
     /// The token under which each command was issued, by the command's number from 1; 0 for a
     /// command without a fence.
     commands: Vec<u64>,

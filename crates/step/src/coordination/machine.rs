@@ -5,11 +5,12 @@
 //! work is queued, and the caller decides when the disk and the program run, which is how tests
 //! make them slow.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_node::unstable::coordination::registry::{Command, PeerChange, Profile, Registry};
 use ringwright_node::unstable::coordination::replica::{
     self, Answer, Condition, Config, Failure, Fence, Log, LogCondition, SnapshotFile, State, Stop,
@@ -63,9 +64,9 @@ fn decode<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Disk {
     /// The log of each replica.
-    logs: BTreeMap<ReplicaId, Log>,
+    logs: VecMap<ReplicaId, Log>,
     /// The snapshots.
-    files: BTreeMap<SnapshotFile, Bytes>,
+    files: VecMap<SnapshotFile, Bytes>,
     /// True once a replica on it has stopped, because the disk is retired.
     pub is_retired: bool,
 }
@@ -111,14 +112,14 @@ struct OpenReplica {
     /// Its state.
     list: List,
     /// For each pending command, the highest position that was known when it was issued.
-    commands: BTreeMap<u64, u64>,
+    commands: VecMap<u64, u64>,
     /// For each pending read, by its number, the highest position that was known when it was
     /// issued.
-    reads: BTreeMap<u64, u64>,
+    reads: VecMap<u64, u64>,
     /// The bytes of the snapshot that it is fetching.
     download: Vec<u8>,
     /// The chunks of the archive of old entries, by their offsets.
-    archive: BTreeMap<u64, Bytes>,
+    archive: VecMap<u64, Bytes>,
     /// The number of its commands that were acknowledged.
     writes: u64,
 }
@@ -134,7 +135,7 @@ pub struct Machine {
     /// Its disk. Only change it while the machine is off.
     pub disk: Disk,
     /// The replicas of the running program, the registry's included.
-    replicas: BTreeMap<ReplicaId, OpenReplica>,
+    replicas: VecMap<ReplicaId, OpenReplica>,
     /// The work that waits for the disk, in order.
     disk_jobs: VecDeque<(ReplicaId, DiskJob)>,
     /// The work that waits for the program, in order.
@@ -154,7 +155,7 @@ impl Machine {
             number,
             node,
             disk: Disk::default(),
-            replicas: BTreeMap::new(),
+            replicas: VecMap::new(),
             disk_jobs: VecDeque::new(),
             program_jobs: VecDeque::new(),
             inputs: VecDeque::new(),
@@ -267,7 +268,7 @@ impl Machine {
     /// even if its lease is over. That models a process that was paused just after checking its
     /// lease.
     pub fn work(&mut self, judge: &mut Judge) {
-        for (&id, open) in self.replicas.range_mut(LEDGER..) {
+        for (&id, open) in self.replicas.iter_mut().filter(|(id, _)| **id >= LEDGER) {
             let command = judge.new_command(self.fence.as_ref().map_or(0, |it| it.token));
             open.commands.insert(command, judge.highest_known(id));
             let commands = vec![(

@@ -3,8 +3,7 @@
 //! The simulated resource agents act on a [`Kernel`]. Like Linux with an address that has a
 //! lifetime, it drops a leased resource when the lease expires, even if the daemon is dead.
 
-use std::collections::BTreeMap;
-
+use ringwright_map::VecMap;
 use ringwright_node::unstable::manager::RevocationNonce;
 use ringwright_node::unstable::manager::resource::{
     Action, Execution, ExitCode, Lease, Operation, Outcome, Renewal,
@@ -25,12 +24,12 @@ pub struct HeldResource {
 #[derive(Debug, Default)]
 pub struct Kernel {
     /// The resources on this machine by name, including those whose leases have expired.
-    held: BTreeMap<String, HeldResource>,
+    held: VecMap<String, HeldResource>,
     /// The resources that the current process has started, each with the end of its lease. Only
     /// these can be renewed.
-    started: BTreeMap<String, Option<Instant>>,
+    started: VecMap<String, Option<Instant>>,
     /// Starts in progress, with the end of their leases.
-    starting: BTreeMap<String, Instant>,
+    starting: VecMap<String, Instant>,
     /// The time at which another node last revoked this machine's leases.
     revoked: Option<Instant>,
     /// The revocation nonce that a request must present to revoke the leases. It outlives the
@@ -51,7 +50,7 @@ fn is_held(until: Option<&Option<Instant>>, now: Instant) -> bool {
 
 impl Kernel {
     /// Returns everything held, including what has expired.
-    pub fn held(&self) -> &BTreeMap<String, HeldResource> {
+    pub fn held(&self) -> &VecMap<String, HeldResource> {
         &self.held
     }
 

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ringwright_conf::network;
+use ringwright_map::VecMap;
 use ringwright_totem::wire::Kind;
 use ringwright_totem::{Instant, NodeId};
 
@@ -29,7 +30,7 @@ struct Path {
     /// The properties for all destination addresses that aren't in `specific`.
     link: Link,
     /// Links that differ from `link`, by the network of the receiver's address.
-    specific: BTreeMap<u64, Link>,
+    specific: VecMap<u64, Link>,
     /// The arrival time of the last datagram that must not be overtaken.
     last: Instant,
 }

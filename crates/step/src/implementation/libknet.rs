@@ -5,12 +5,13 @@
 //! knet. Its behaviour was measured on real nodes. Encryption is not modelled: the simulated
 //! network compares keys instead.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use bytes::Bytes;
 use ringwright_conf::{self as conf, LinkMode};
+use ringwright_map::VecMap;
 use ringwright_node::unstable::knet::packet::{Body, Data, Packet, Ping, Probe};
 use ringwright_node::unstable::knet::{Input, Output, PacketType};
 use ringwright_totem::{Instant, NodeId, Target};
@@ -55,7 +56,7 @@ pub(crate) struct Libknet {
     /// The number of payload bytes per packet, at which messages are fragmented.
     payload: u16,
     /// The fragments of incomplete messages, by sender and sequence number.
-    parts: BTreeMap<(NodeId, u16), Vec<Option<Bytes>>>,
+    parts: VecMap<(NodeId, u16), Vec<Option<Bytes>>>,
     /// The outputs that the engine hasn't taken yet.
     outputs: VecDeque<Output>,
 }
@@ -187,7 +188,7 @@ impl Libknet {
             links: Vec::new(),
             seq: 0,
             payload: PAYLOAD_MIN,
-            parts: BTreeMap::new(),
+            parts: VecMap::new(),
             outputs: VecDeque::new(),
         };
         libknet.reconfigure(me, knet);
@@ -507,7 +508,8 @@ impl Libknet {
         }
         let key = (from, data.seq);
         if !self.parts.contains_key(&key) && self.parts.len() >= MESSAGES_MAX {
-            self.parts.pop_first();
+            let first = *self.parts.keys().next().expect("the map is full");
+            self.parts.remove(&first);
         }
         let empty = || vec![None; usize::from(data.fragments)];
         let parts = self.parts.entry(key).or_insert_with(empty);

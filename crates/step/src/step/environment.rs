@@ -4,10 +4,11 @@
 //! Tests modify its public fields to inject environment faults, and read others to see what the
 //! fence devices and watchdogs did.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_node::unstable::manager::resource::{Action, ExitCode, FenceOperation, Fencing};
 use ringwright_totem::{Instant, NodeId};
 
@@ -33,10 +34,10 @@ pub struct Environment {
     pub job_time: RangeInclusive<Duration>,
     /// Additional time for actions, by their names: `start ClusterIP`, `monitor ClusterIP` for a
     /// probe, or `power reboot node3`.
-    pub delays: BTreeMap<String, Duration>,
+    pub delays: VecMap<String, Duration>,
     /// For each of these machines, the kind of call that hangs there. The calls complete once the
     /// entry is removed.
-    pub blocked: BTreeMap<u32, Call>,
+    pub blocked: VecMap<u32, Call>,
     /// Machines that can tell that they have no carrier or receive nothing.
     pub disconnected: BTreeSet<u32>,
     /// Actions that fail on every node: `stop web`.
@@ -52,7 +53,7 @@ pub struct Environment {
     /// device's parameter `id`.
     pub failing_requests: BTreeSet<String>,
     /// The time from a fence device's action to its report, for requests as in `failing_requests`.
-    pub late_reports: BTreeMap<String, Duration>,
+    pub late_reports: VecMap<String, Duration>,
     /// True if fence devices report success, but switch nothing off.
     pub inert_devices: bool,
     /// The time after which a machine that was fenced by a reboot starts its node again. If `None`,
@@ -70,7 +71,7 @@ pub struct Environment {
     /// Announcements of addresses that another machine has.
     pub address_conflicts: Vec<String>,
     /// The last announcement of each resource: node and time.
-    pub(super) announced: BTreeMap<String, (NodeId, Instant)>,
+    pub(super) announced: VecMap<String, (NodeId, Instant)>,
 }
 
 impl Default for Environment {
@@ -79,15 +80,15 @@ impl Default for Environment {
         let usual = Duration::from_millis(20);
         Self {
             job_time: usual..=usual,
-            delays: BTreeMap::new(),
-            blocked: BTreeMap::new(),
+            delays: VecMap::new(),
+            blocked: VecMap::new(),
             disconnected: BTreeSet::new(),
             failing_actions: BTreeSet::new(),
             attribute_actions: BTreeSet::new(),
             foreign_addresses: BTreeSet::new(),
             announces: false,
             failing_requests: BTreeSet::new(),
-            late_reports: BTreeMap::new(),
+            late_reports: VecMap::new(),
             inert_devices: false,
             reboot: None,
             watchdog: None,
@@ -95,7 +96,7 @@ impl Default for Environment {
             fenced: Vec::new(),
             unjustified_fencings: Vec::new(),
             address_conflicts: Vec::new(),
-            announced: BTreeMap::new(),
+            announced: VecMap::new(),
         }
     }
 }

@@ -2,8 +2,7 @@
 //! stored configuration, the kernel and the watchdog. Tests use the public fields to inject wrong
 //! results and to see which actions ran.
 
-use std::collections::BTreeMap;
-
+use ringwright_map::VecMap;
 use ringwright_node::unstable::manager::resource::{Action, ExitCode, Operation, WatchdogLease};
 use ringwright_node::unstable::manager::{ChangeError, CibVersion, RevocationNonce, StoredCib};
 use ringwright_totem::Instant;
@@ -30,7 +29,7 @@ pub struct Executor {
     /// The machine's hardware watchdog.
     pub(super) watchdog: Watchdog,
     /// The answers to requested changes of the configuration, by the id of the request.
-    pub(super) answers: BTreeMap<u64, Result<CibVersion, ChangeError>>,
+    pub(super) answers: VecMap<u64, Result<CibVersion, ChangeError>>,
 }
 
 impl Executor {

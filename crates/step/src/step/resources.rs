@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use ringwright_map::VecMap;
 use ringwright_node::unstable::Request;
 use ringwright_node::unstable::manager::resource::{Action, AttemptId, ExitCode, Fencing, Outcome};
 use ringwright_node::unstable::manager::{
@@ -33,7 +34,7 @@ const REQUEST_INTERVAL: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(super) struct Resources {
     /// The executor of each machine.
-    pub(super) executors: BTreeMap<NodeId, Executor>,
+    pub(super) executors: VecMap<NodeId, Executor>,
     /// The behaviour of agents and devices, which tests may change.
     pub(super) environment: Environment,
     /// The pending jobs, by completion time and serial number.

@@ -11,7 +11,9 @@
 //! ringwright's addresses are leases. The kernel lets a lease expire after its holder has lost
 //! quorum or fallen silent. Until then, no other machine takes the address over.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+
+use ringwright_map::VecMap;
 
 use super::{Lane, Micros, Span, State};
 use crate::implementation::Implementation;
@@ -44,8 +46,8 @@ pub(super) fn place_address(lanes: &mut [Lane], settings: &Settings) {
         .flat_map(|lane| &lane.spans)
         .map(|span| span.from)
         .collect();
-    let mut holders: BTreeMap<u32, Holder> = BTreeMap::new();
-    let mut held: BTreeMap<u32, Vec<(Micros, bool)>> = BTreeMap::new();
+    let mut holders: VecMap<u32, Holder> = VecMap::new();
+    let mut held: VecMap<u32, Vec<(Micros, bool)>> = VecMap::new();
     while let Some(now) = changes.pop_first() {
         let states: Vec<(&Lane, &Span)> =
             lanes.iter().map(|lane| (lane, lane.span_at(now))).collect();
@@ -82,7 +84,7 @@ fn is_idle(state: &State) -> bool {
 fn step(
     now: Micros,
     states: &[(&Lane, &Span)],
-    holders: &mut BTreeMap<u32, Holder>,
+    holders: &mut VecMap<u32, Holder>,
     pause_max: Micros,
 ) -> impl Iterator<Item = Micros> + use<> {
     let mut ends = Vec::new();
@@ -129,7 +131,7 @@ fn lease_end(now: Micros, span: &Span, holder: &mut Holder, pause_max: Micros) -
 fn assign_address(
     group: &Group,
     implementation: Implementation,
-    holders: &mut BTreeMap<u32, Holder>,
+    holders: &mut VecMap<u32, Holder>,
 ) {
     // A node that is back in the group reports that it has stopped the address.
     holders.retain(|node, holder| !(holder.stopped && group.members.contains(node)));

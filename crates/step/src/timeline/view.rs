@@ -4,10 +4,10 @@
 //! and node 3 sees them with quorum. Scenarios write their expectations in this notation, and
 //! sweeps count outcomes by it.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
+use ringwright_map::VecMap;
 use serde::{Deserialize, Serialize};
 
 use super::{Span, State};
@@ -29,7 +29,7 @@ pub enum View {
 /// What all nodes report, by node id. `1:{1}- 2,3:{2,3}Q` is short for `1:{1}- 2:{2,3}Q 3:{2,3}Q`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
-pub struct Outcome(pub BTreeMap<u32, View>);
+pub struct Outcome(pub VecMap<u32, View>);
 
 /// The word is not a valid view of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -197,7 +197,7 @@ impl FromStr for Outcome {
     type Err = ViewError;
 
     fn from_str(text: &str) -> Result<Self, ViewError> {
-        let mut views = BTreeMap::new();
+        let mut views = VecMap::new();
         for word in text.split_whitespace() {
             let parsed = word
                 .split_once(':')

@@ -282,9 +282,9 @@ impl Cluster {
 
     #[track_caller]
     fn change_device(&mut self, text: String, command: &ScriptCommand) {
-        let mut machines = (self.settings.setup.iter()).flat_map(|setup| setup.machines.values());
+        let machines = (self.settings.setup.iter()).flat_map(|setup| setup.machines.values());
         assert!(
-            machines.any(Machine::has_quorum_device),
+            machines.into_iter().any(Machine::has_quorum_device),
             "the cluster has no quorum device: that takes a corosync.conf with the model `net`"
         );
         self.note(text);

@@ -7,11 +7,12 @@
 
 mod world;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
 use ringwright_faults::{Fault, FaultGenerator, FaultKind, swarm};
+use ringwright_map::VecMap;
 use ringwright_totem::ring::FailureDetection;
 use ringwright_totem::{Instant, NodeId};
 
@@ -187,7 +188,7 @@ fn describe(world: &World, faults: &[Fault]) -> String {
 /// faults.
 fn delivery_limit(world: &World, faults: &[Fault]) -> Duration {
     // A delayed victim may stay a member, and then delays each rotation twice.
-    let mut delays = BTreeMap::new();
+    let mut delays = VecMap::new();
     for fault in faults.iter().filter(|it| it.kind == FaultKind::Delay) {
         let longest = delays.entry(fault.host).or_default();
         *longest = (fault.delay * 2).max(*longest);
