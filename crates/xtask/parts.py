@@ -116,7 +116,7 @@ PARTS = [
     Part("benches", "each benchmark runs", f"{TEST} --workspace --bench '*'", (*PROGRAMS, "sims")),
     task("sanitize", "the crate with unsafe code, under valgrind", lane=BUSY),
     task("upgrade", "embedded nodes and daemons are upgraded from a pinned commit, and taken back", "crates/xtask/loaded.py"),
-    task("soak", "an hour of load and faults, with flat memory, descriptors and disk use", "crates/xtask/loaded.py"),
+    task("soak", "two hours of load and faults, with flat memory, descriptors and disk use", "crates/xtask/loaded.py"),
     task("lab", "all tests beside real corosync and Pacemaker"),
     Part("campaigns", "random faults on real daemons, for ten minutes each", "RINGWRIGHT_MINUTES=10 crates/xtask/lab long_faults_{}", PROGRAMS,
          CAMPAIGNS, HOSTS),
