@@ -6,6 +6,7 @@ use core::net::SocketAddr;
 use core::time::Duration;
 
 use bytes::Bytes;
+use ringwright_map::VecMap;
 use ringwright_totem::{Input as RingInput, Instant, LinkHint, NodeId, Target};
 
 use crate::direct::Topic;
@@ -51,6 +52,8 @@ pub struct Links {
     arrivals: VecDeque<RingInput>,
     /// The datagrams about the list of nodes that wait for the node, each with its sender.
     pub(crate) peer_lists: VecDeque<(NodeId, Bytes)>,
+    /// The paths to nodes that aren't configured, by node and link. See [`Links::admit_unlisted`].
+    unlisted: VecMap<(NodeId, u8), SocketAddr>,
     /// [`LinkSettings::credentials`], as last configured.
     credentials: Option<Credentials>,
     /// [`LinkSettings::next`], as last configured.
@@ -88,6 +91,7 @@ impl Links {
             offset,
             arrivals: VecDeque::new(),
             peer_lists: VecDeque::new(),
+            unlisted: VecMap::new(),
             credentials,
             next,
             is_rekeying: false,
@@ -125,6 +129,7 @@ impl Links {
     }
 
     /// Decrypts a datagram in place. Its message, if it completes one, then waits for the ring.
+    /// Returns the sending node if the datagram is a ping from a node to which no link works.
     pub(crate) fn receive(
         &mut self,
         now: Instant,
@@ -132,11 +137,66 @@ impl Links {
         sender: SocketAddr,
         bytes: &mut [u8],
         outputs: &mut VecDeque<Output>,
-    ) {
+    ) -> Option<NodeId> {
         // A dual-stack socket reports an IPv4 sender as an IPv4-mapped IPv6 address.
         let from = sender.ip().to_canonical();
         self.feed(now, knet::Input::Datagram { link, from, bytes });
-        self.take_outputs(now, Some(sender), outputs);
+        self.take_outputs(now, Some(sender), outputs)
+    }
+
+    /// Opens or moves a path to a node that isn't configured, but has pinged this node from
+    /// `address`. The ping may be a replay, so the link only comes up if the node answers there.
+    pub(crate) fn admit_unlisted(
+        &mut self,
+        now: Instant,
+        (node, link): (NodeId, u8),
+        address: SocketAddr,
+        outputs: &mut VecDeque<Output>,
+    ) {
+        if self.knet.config().address(node, link) == Some(address) {
+            return;
+        }
+        let config = self.knet.config().clone().with_path(node, link, address);
+        // This fails once the links have as many nodes as knet allows.
+        if config.check().is_ok() {
+            self.unlisted.insert((node, link), address);
+            self.handle(now, knet::Input::Reconfigure(config), outputs);
+        }
+    }
+
+    /// Closes the paths of [`Links::admit_unlisted`], except to nodes that are configured by now.
+    pub(crate) fn drop_unlisted(&mut self, now: Instant, outputs: &mut VecDeque<Output>) {
+        if self.unlisted.is_empty() {
+            return;
+        }
+        let mut config = self.knet.config().clone();
+        for (node, _) in core::mem::take(&mut self.unlisted).keys() {
+            config.nodes.remove(node);
+        }
+        self.handle(now, knet::Input::Reconfigure(config), outputs);
+    }
+
+    /// Applies new addresses and timers, and keeps the paths of [`Links::admit_unlisted`].
+    pub(crate) fn set_paths(
+        &mut self,
+        now: Instant,
+        config: knet::Config,
+        outputs: &mut VecDeque<Output>,
+    ) {
+        (self.unlisted).retain(|(node, _), _| !config.nodes.contains_key(node));
+        let unlisted = core::mem::take(&mut self.unlisted);
+        let mut all = config.clone();
+        for (&(node, link), &address) in &unlisted {
+            all = all.with_path(node, link, address);
+        }
+        // The configured nodes come first, if there isn't room for all nodes.
+        let config = if all.check().is_ok() {
+            self.unlisted = unlisted;
+            all
+        } else {
+            config
+        };
+        self.handle(now, knet::Input::Reconfigure(config), outputs);
     }
 
     /// Passes any other input to the protocol.
@@ -162,13 +222,15 @@ impl Links {
     }
 
     /// Sorts the protocol's outputs: datagrams and events go to the caller, messages and hints to
-    /// the ring. `sender` is the source of the datagram that has caused them.
+    /// the ring. `sender` is the source of the datagram that has caused them. Returns the node of
+    /// an [`Event::Caller`].
     fn take_outputs(
         &mut self,
         now: Instant,
         sender: Option<SocketAddr>,
         outputs: &mut VecDeque<Output>,
-    ) {
+    ) -> Option<NodeId> {
+        let mut pinging = None;
         while let Some(output) = self.knet.poll_output() {
             match output {
                 knet::Output::Transmit {
@@ -193,10 +255,14 @@ impl Links {
                 knet::Output::PortReported(node) => self.hint(LinkHint::PortReported(node)),
                 knet::Output::Restarted(node) => self.hint(LinkHint::Restarted(node)),
                 knet::Output::Event(event) => {
+                    if let Event::Caller { node, .. } = event {
+                        pinging = Some(node);
+                    }
                     outputs.extend(self.on_event(event, sender).map(Output::Unstable));
                 }
             }
         }
+        pinging
     }
 
     fn on_message(
@@ -226,6 +292,7 @@ impl Links {
 
     fn on_event(&mut self, event: Event, sender: Option<SocketAddr>) -> Option<Effect> {
         Some(match event {
+            Event::Caller { .. } if !self.knet.config().reports_callers => return None,
             Event::Caller { node, has_cluster } => Effect::Contact(Contact::Ping {
                 node,
                 from: sender?,
@@ -272,7 +339,7 @@ impl Links {
             next,
         } = settings;
         self.is_rekeying |= self.credentials != credentials;
-        self.handle(now, knet::Input::Reconfigure(config), outputs);
+        self.set_paths(now, config, outputs);
         if next != self.next {
             match &next {
                 Some(_) => self.feed(now, knet::Input::Rekey(Rekey::Prepare(next.clone()))),

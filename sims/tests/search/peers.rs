@@ -5,6 +5,7 @@
 mod example;
 
 use std::io;
+use std::ops::Range;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ use tokio::time::{sleep, timeout};
 
 use super::resources::Worker;
 use super::{MS, assert_has, builder, hosts, keep_running, now};
+use crate::seeds::selected;
 
 /// Stands for Prometheus. It answers each connection with one byte.
 #[derive(Default)]
@@ -107,15 +109,14 @@ fn pair(trial: &mut Trial) -> turmoil::Result {
 }
 
 /// The changes and upgrades are listed several times, so that most seeds have one of them.
-fn search_of_pair(seeds: u64) -> Search {
+fn search_of_pair(seeds: Range<u64>) -> Search {
     let changes = [K::PEER_CHANGES, &[K::Upgrade]].concat().repeat(4);
-    let search = Search::new(crate::seeds::selected(seeds));
-    search.faults(&[K::USUAL, &changes].concat())
+    Search::new(seeds).faults(&[K::USUAL, &changes].concat())
 }
 
 #[test]
 fn the_example_of_a_pair_survives_faults_and_changes() {
-    let summary = search_of_pair(8).try_run(pair).unwrap();
+    let summary = search_of_pair(selected(8)).try_run(pair).unwrap();
     println!("{summary}");
     assert_eq!(summary.difference, None);
     for kind in [K::RemovedNode, K::ReplacedNode, K::Upgrade] {
@@ -123,16 +124,24 @@ fn the_example_of_a_pair_survives_faults_and_changes() {
     }
 }
 
+/// In this seed, a node misses an addition, and the only other node that it knows is then lost.
+#[test]
+fn a_node_of_a_pair_learns_a_missed_change_from_the_new_node() {
+    search_of_pair(580..581).run(pair);
+}
+
 #[test]
 #[ignore = "takes minutes"]
 fn long_search_of_the_example_of_a_pair() {
-    search_of_pair(1000).must_reach("a successor").run(pair);
+    search_of_pair(selected(1000))
+        .must_reach("a successor")
+        .run(pair);
 }
 
 #[test]
 fn nodes_and_declarations_change_in_clusters_of_three_to_five() {
     let kinds = [K::PEER_CHANGES, &[K::Upgrade, K::Cut, K::Crash, K::Stop]].concat();
-    let search = Search::new(crate::seeds::selected(6)).faults(&kinds);
+    let search = Search::new(selected(6)).faults(&kinds);
     let summary = search.must_reach("a successor").try_run(|trial| {
         let count = 3 + u32::try_from(trial.seed() % 3)?;
         let mut sim = hosts(trial, count, |me| {

@@ -124,7 +124,7 @@ pub struct Config {
     pub(crate) block_unlisted: bool,
     /// True if members relay messages between nodes that can't reach each other.
     pub(crate) relays: bool,
-    /// True if pings from unknown or unreachable nodes are reported as events.
+    /// True if the node's caller looks for peers at the addresses from which they send.
     pub(crate) reports_callers: bool,
     /// This node's cluster and disk, which peers check; `None` for a node that behaves like
     /// corosync.
@@ -243,9 +243,9 @@ impl Config {
         self
     }
 
-    /// Reports pings from nodes that aren't configured or aren't reachable, as
-    /// [`Event::Caller`](crate::knet::Event::Caller). A cluster whose nodes and addresses change
-    /// finds its peers that way. Not a corosync setting. Default false.
+    /// Tells the node's caller where pings and answers come from, if their sender isn't configured
+    /// or isn't reachable. A cluster whose nodes and addresses change finds its peers that way. Not
+    /// a corosync setting. Default false.
     #[must_use]
     pub fn with_callers(mut self, reports: bool) -> Self {
         self.reports_callers = reports;

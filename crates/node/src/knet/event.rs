@@ -179,7 +179,7 @@ pub enum Event {
     },
     /// The datagram just received is a ping with the cluster's key, from a node that isn't
     /// configured or to which no link works. It may be a replay: only an answer to our own ping
-    /// shows that the node really is at that address. See [`Config::with_callers`].
+    /// shows that the node really is at that address.
     Caller {
         /// The node.
         node: NodeId,

@@ -2,6 +2,7 @@
 //! links, the disk and the resources.
 
 use alloc::boxed::Box;
+use core::net::SocketAddr;
 
 use ringwright_totem::{Input as RingInput, NodeId, Target};
 
@@ -75,6 +76,32 @@ impl Node {
         Ok(())
     }
 
+    /// Opens a link to an unlisted node if this node may have missed the change that has added it.
+    /// The new node may be the only running node that has the new list, and offers that list once
+    /// the link is up.
+    pub(super) fn on_ping_without_link(&mut self, node: NodeId, link: u8, from: SocketAddr) {
+        let nodes = self.stack.config().nodes();
+        // A quorum includes a node that knows of each completed change, so a node with quorum needs
+        // no unlisted node.
+        if self.members.is_quorate || nodes.iter().any(|listed| listed.id == node) {
+            return;
+        }
+        // Any stored list outranks the list from the settings. So a node with an empty directory
+        // would adopt the outdated list of a removed node, and could form a second quorum with it.
+        if self.agreement.as_deref().is_some_and(Agreement::is_agreed)
+            && let Some(links) = &mut self.links
+        {
+            links.admit_unlisted(self.now, (node, link), from, &mut self.outputs);
+        }
+    }
+
+    /// Closes the links of [`Node::on_ping_without_link`].
+    pub(super) fn drop_unlisted_links(&mut self) {
+        if let Some(links) = &mut self.links {
+            links.drop_unlisted(self.now, &mut self.outputs);
+        }
+    }
+
     /// Stops the resources, and leaves the ring. One node of a pair first hands quorum over.
     pub(super) fn leave(&mut self) {
         match &mut self.agreement {
@@ -119,9 +146,9 @@ impl Node {
     fn apply_list(&mut self) {
         let agreement = self.agreement.as_deref().expect("it has asked for this");
         let (config, list) = (agreement.ring_config(), agreement.peer_list());
-        if agreement.sets_paths() {
+        if let Some(links) = self.links.as_mut().filter(|_| agreement.sets_paths()) {
             let paths = agreement.add_paths(link_config(config.me(), config.timing()));
-            self.feed_links(knet::Input::Reconfigure(paths));
+            links.set_paths(self.now, paths, &mut self.outputs);
         }
         self.feed(RingInput::Reconfigure(Box::new(config)));
         self.outputs.push_back(Output::Event(Event::Peers(list)));

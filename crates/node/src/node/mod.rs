@@ -109,8 +109,10 @@ impl Node {
                 if self.has_left => {}
             _ if self.has_left => return Err(InputError::Leaving),
             Input::Datagram { link, from, bytes } => {
-                if let Some(links) = &mut self.links {
-                    links.receive(now, link, from, bytes, &mut self.outputs);
+                if let Some(links) = &mut self.links
+                    && let Some(node) = links.receive(now, link, from, bytes, &mut self.outputs)
+                {
+                    self.on_ping_without_link(node, link, from);
                 }
             }
             Input::Timeout => {

@@ -306,6 +306,11 @@ impl Agreement {
         }
     }
 
+    /// Returns true if this node's list comes from the cluster, and not only from its settings.
+    pub(crate) fn is_agreed(&self) -> bool {
+        self.list.term > 0
+    }
+
     /// Returns true if the node configures its own links, with [`Self::add_paths`].
     pub(crate) fn sets_paths(&self) -> bool {
         !self.settings.resolves_names

@@ -110,6 +110,8 @@ fn pongs_from_before_a_reboot_prove_nothing() {
         network.transmit(pong);
         network.run(MILLIS);
     }
+    // The recording has pings too, and a report of a ping claims nothing about its sender.
+    (network.events).retain(|(.., event)| !matches!(event, Event::Caller { .. }));
     assert_eq!(network.events, []);
 }
 

@@ -100,8 +100,8 @@ fn a_replacement_of_an_unknown_node_is_refused_unless_it_is_a_repetition() {
     }
 }
 
-#[test]
-fn a_node_that_has_missed_changes_catches_up() {
+/// Returns a cluster of five in which nodes 6 and 7 have replaced nodes 1 and 2, while node 5 is off.
+fn after_two_replacements() -> Cluster {
     let mut cluster = Cluster::of(1..=5, |me| config(me, 5));
     cluster.kill(5);
     for (old, new) in [(1, 6), (2, 7)] {
@@ -111,9 +111,67 @@ fn a_node_that_has_missed_changes_catches_up() {
         let config = listing(new, cluster.peers(3));
         cluster.run(new, &config.resource(Resource::leased("worker")));
     }
+    cluster
+}
+
+#[test]
+fn a_node_that_has_missed_changes_catches_up() {
+    let mut cluster = after_two_replacements();
     cluster.run(5, &config(5, 5));
     cluster.until_whole();
     assert_eq!(cluster.peers(5), [3, 4, 5, 6, 7]);
+}
+
+#[test]
+fn a_node_that_has_missed_changes_learns_them_from_nodes_that_it_does_not_know() {
+    let mut cluster = after_two_replacements();
+    cluster.until_whole();
+    cluster.kill(3);
+    cluster.kill(4);
+    cluster.pass(60);
+    cluster.run(5, &config(5, 5));
+    cluster.until_whole();
+    assert_eq!(cluster.peers(5), [3, 4, 5, 6, 7]);
+}
+
+#[test]
+fn a_node_with_an_empty_directory_takes_no_list_from_a_removed_node() {
+    let mut cluster = Cluster::of(1..=4, |me| config(me, 4));
+    cluster.change(1, PeerChange::remove(4)).unwrap();
+    cluster.until(|it| !it.processes.contains_key(&4));
+    cluster.kill(3);
+    cluster.until_whole();
+    let replacement = PeerChange::replace(3, 5, address(5));
+    cluster.change(1, replacement).unwrap();
+    let current = |me| listing(me, [1, 2, 5]).resource(Resource::leased("worker"));
+    cluster.run(5, &current(5));
+    cluster.until_whole();
+    // By the list of node 3, nodes 1 and 3 would be a majority, beside nodes 2 and 5.
+    cluster.cut.extend([1, 3]);
+    cluster.disks.remove(&1);
+    cluster.run(1, &current(1));
+    cluster.run(3, &config(3, 4));
+    cluster.pass(60);
+    assert_eq!(cluster.peers(1), [1, 2, 5]);
+    assert!(!cluster.is_quorate(1) && cluster.is_quorate(2));
+}
+
+#[test]
+fn a_node_with_quorum_keeps_no_link_to_an_unlisted_node() {
+    let mut cluster = Cluster::of_three();
+    let has_link = |it: &Cluster| {
+        let links = it.processes[&1].node.links().unwrap();
+        links.knet().links().any(|link| link.node == NodeId(4))
+    };
+    cluster.run(4, &config(4, 4));
+    assert!(cluster.watch(STEP * 10_000, has_link).is_zero());
+    cluster.cut.extend([1, 4]);
+    cluster.until(has_link);
+    cluster.pass(10);
+    assert!(!cluster.is_quorate(1) && !cluster.is_quorate(4));
+    cluster.cut.clear();
+    cluster.until(|it| it.is_quorate(1));
+    assert!(cluster.watch(STEP * 10_000, has_link).is_zero());
 }
 
 /// Node 1 keeps a long lease, and never hears of the new nodes, but node 2 makes its old majority.

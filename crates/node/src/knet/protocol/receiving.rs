@@ -70,13 +70,13 @@ impl Knet {
             }
             has_cluster = sender_identity.cluster.is_some();
         }
-        if self.config.reports_callers
-            && matches!(packet.body, Body::Ping(_))
+        if matches!(packet.body, Body::Ping(_))
             && ![NodeId(0), self.config.me].contains(&node)
             && index.is_none_or(|index| !self.hosts[index].is_direct())
         {
             self.outbox.event(Event::Caller { node, has_cluster });
-            if index.is_none() {
+            // A cluster that looks for its nodes expects such pings, so they don't count as dropped.
+            if index.is_none() && self.config.reports_callers {
                 return Ok(());
             }
         }
