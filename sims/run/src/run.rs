@@ -14,6 +14,7 @@ use ringwright_step::scenario::master1::SPLIT_BRAIN_DAY;
 use ringwright_step::timeline::View;
 use ringwright_step::{Implementation, World};
 
+use crate::bench::table::wrapped;
 use crate::options::RunOptions;
 use crate::pages::html::{self, Page};
 use crate::pages::{before_repair, figure, film, story};
@@ -26,6 +27,11 @@ const BAD: Style = AnsiColor::BrightRed.on_default().bold();
 
 /// The caveat that is printed after the remedies of the scenario `master1`.
 const NOT_PROVEN: &str = "A second owner of the address is the report's most likely cause, not a proven one: it has no logs.";
+
+/// Explains the timeline's words to a reader who doesn't know corosync.
+const LEGEND: &str = "\
+⚑ marks what is done to the cluster. A ring is a group of nodes that work together: `ring 1.9 of
+{1,2}` has the id 1.9, and the nodes 1 and 2. A ring is quorate if it has enough votes to serve.";
 
 /// Runs a seed on the engine `W` and shows the result; the exit status tells whether it was as
 /// expected.
@@ -214,6 +220,7 @@ impl Report {
             } else {
                 (BAD, "NOT as expected")
             };
+            let line = wrapped(&line, 83).replace('\n', &format!("\n{:17}", ""));
             writeln!(out, "{style}{word}{style:#}  {line}")?;
         }
         // A split brain that corosync.conf permits breaks no property, and a scenario may expect
@@ -266,6 +273,7 @@ impl Report {
         if self.subject.conf.is_some() && self.subject.name != SCRIPT {
             self.print_notes_on_own_file(out)?;
         }
+        writeln!(out, "{LEGEND}\n")?;
         text::print_story(out, timeline, all)?;
         writeln!(out)?;
         text::print_final_states(out, timeline)?;
@@ -273,7 +281,7 @@ impl Report {
         text::print_losses(out, timeline)?;
         writeln!(out)?;
         self.print_verdicts(out)?;
-        writeln!(out, "Digest  {}", self.run.digest)?;
+        writeln!(out, "Digest  {} (the same in each replay)", self.run.digest)?;
         writeln!(out, "Replay  {}", self.subject.replay_command(self.seed))
     }
 

@@ -224,7 +224,10 @@ impl Subject {
         if !self.without.is_empty() {
             let _ = write!(text, " without {}", self.without.join(", "));
         }
-        let _ = write!(text, ", engine {}", self.engine);
+        // The default needs no mention, and a newcomer doesn't know that there is a choice.
+        if self.engine != Engine::Step {
+            let _ = write!(text, ", engine {}", self.engine);
+        }
         text
     }
 

@@ -9,6 +9,7 @@ use anstyle::{AnsiColor, Style};
 use ringwright_step::Timeline;
 use ringwright_step::timeline::View;
 
+use crate::bench::table::wrapped;
 use crate::pages::story::{self, Kind, StoryEvent};
 
 const BOLD: Style = Style::new().bold();
@@ -121,16 +122,13 @@ pub(crate) fn print_losses(out: &mut dyn Write, timeline: &Timeline) -> io::Resu
     let cause_width = causes.max().unwrap_or(0).max(5);
     writeln!(
         out,
-        "{BOLD}{:>7}  {:<cause_width$}  Path{BOLD:#}",
+        "{BOLD}{:>7}  {:<cause_width$}  Packets on each path{BOLD:#}",
         "Lost", "Cause"
     )?;
     for lost in lost {
-        let cause = lost.cause.to_string();
-        writeln!(
-            out,
-            "{:>7}  {cause:<cause_width$}  {}",
-            lost.count, lost.paths
-        )?;
+        let (cause, indent) = (lost.cause.to_string(), cause_width + 11);
+        let paths = wrapped(&lost.paths, 100 - indent).replace('\n', &format!("\n{:indent$}", ""));
+        writeln!(out, "{:>7}  {cause:<cause_width$}  {paths}", lost.count)?;
     }
     Ok(())
 }

@@ -161,7 +161,25 @@ fn a_file_gets_its_verdict_on_one_screen() {
         ),
         (
             conf(2, "cluster_name: c", device),
-            &["Blocking Not when", "`quorum.device.timeout: 3000`"],
+            &[
+                "Blocking Not when",
+                "2 of the 3 votes, so 2 failed nodes can stop the cluster, and the quorum device",
+                "`quorum.device.timeout: 3000`",
+            ],
+        ),
+        (
+            conf(4, "token: 1000", "auto_tie_breaker: 1"),
+            &["Quorum takes 3 of the 4 votes, or half of them with n1."],
+        ),
+        (
+            conf(
+                3,
+                &('a'..='z')
+                    .map(|key| format!("{key}: 1\n"))
+                    .collect::<String>(),
+                "",
+            ),
+            &["unknown key `totem.e`; and 22 more, which `ringwright check` lists."],
         ),
         // Both halves go on here, so the rule about even votes must not say that both stop.
         (
@@ -176,7 +194,7 @@ fn a_file_gets_its_verdict_on_one_screen() {
             conf(5, "tokne: 9000", ""),
             &[
                 "Warnings unknown key `totem.tokne` (did you mean `totem.token`?)",
-                "Quorum takes 3 of the 5 votes.",
+                "Quorum takes 3 of the 5 votes, so 3 failed nodes can stop the cluster.",
             ],
         ),
         (

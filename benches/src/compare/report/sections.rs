@@ -260,7 +260,7 @@ pub(super) fn trade_off(document: &mut Document, nodes: u32, runs: &Runs<'_>) {
             lines.extend((!points.is_empty()).then(|| (protocol.label(), points)));
         }
         if profile.stall_interval_s > 0 {
-            lines.push(("ideal timeout".into(), best_possible(nodes, &runs)));
+            lines.push(("best possible".into(), best_possible(nodes, &runs)));
         }
         let svg = chart::trade_off(&conditions(nodes, profile), "default", &lines);
         document.0.push(Block::Chart(

@@ -21,6 +21,8 @@ use serde::Serialize;
 use super::release::{Release, VersionHints};
 use super::table::seconds;
 
+/// The most warnings in an answer, which so still fits a screen.
+const WARNINGS_MAX: usize = 5;
 /// The lowest `token` that is recommended, in ms. It was corosync's default until 3.0. Below it,
 /// lost packets matter more than stalls.
 pub const TOKEN_MIN: u32 = 1000;
@@ -337,7 +339,7 @@ impl ConfFile {
         (!errors.is_empty()).then(|| Failure::with_status(UNUSABLE, format!("{head}\n{messages}")))
     }
 
-    /// Returns the warnings of `ringwright check` in one line; `None` if the file has none.
+    /// Returns the first warnings of `ringwright check` in one line; `None` if the file has none.
     pub(crate) fn warnings(&self) -> Option<String> {
         // A rule may find the same fault at each node, so only its first finding is shown.
         let (mut findings, mut rules) = (self.findings(), BTreeSet::new());
@@ -349,7 +351,11 @@ impl ConfFile {
             Some(help) if is_typo(found) => format!("{} ({help})", found.message),
             _ => found.message.clone(),
         });
-        (!findings.is_empty()).then(|| warnings.collect::<Vec<_>>().join("; "))
+        let mut warnings: Vec<_> = warnings.take(WARNINGS_MAX).collect();
+        if let more @ 1.. = findings.len() - warnings.len() {
+            warnings.push(format!("and {more} more, which `ringwright check` lists"));
+        }
+        (!warnings.is_empty()).then(|| warnings.join("; "))
     }
 
     /// Returns a sentence that names the keys which the simulation ignores, if there are any.

@@ -256,12 +256,7 @@ fn blocking(results: &Results<'_>) -> String {
     }
     if sentences.is_empty() {
         sentences.push("Not when one node fails.".into());
-        let exclusivity = options.exclusivity();
-        if exclusivity.is_plain() && exclusivity.tie_breaker.is_none() {
-            let votes: u32 = exclusivity.votes.iter().map(|(_, votes)| votes).sum();
-            let needed = votes.max(options.expected_votes) / 2 + 1;
-            sentences.push(format!("Quorum takes {needed} of the {votes} votes."));
-        }
+        sentences.extend(further_failures(results));
     }
     if options.wait_for_all.unwrap_or(options.two_node) != 0 {
         let key = match options.wait_for_all {
@@ -273,6 +268,37 @@ fn blocking(results: &Results<'_>) -> String {
         ));
     }
     sentences.join(" ")
+}
+
+/// Says how many failures cost the quorum. Returns `None` if the options allow a split brain,
+/// because the count then depends on the order of the failures.
+fn further_failures(results: &Results<'_>) -> Option<String> {
+    let options = &results.file.reference().totem.settings().quorum;
+    let exclusivity = Some(options.exclusivity()).filter(|found| found.split.is_none())?;
+    let mut votes: Vec<u32> = exclusivity.votes.iter().map(|(_, votes)| *votes).collect();
+    // A device that allows no split brain has one vote.
+    let total = votes.iter().sum::<u32>() + u32::from(options.device.is_some());
+    let needed = total.max(options.expected_votes) / 2 + 1;
+    if let Some(node) = exclusivity.tie_breaker {
+        let name = names(results, [node]);
+        return Some(format!(
+            "Quorum takes {needed} of the {total} votes, or half of them with {name}."
+        ));
+    }
+    // The fewest failures are those of the nodes with the most votes.
+    votes.sort_unstable();
+    let keeps_quorum = |failed: &usize| {
+        let device = u32::from(options.device.is_some());
+        votes[..votes.len() - failed].iter().sum::<u32>() + device >= needed
+    };
+    let count = (0..votes.len()).take_while(keeps_quorum).count();
+    let device = options
+        .device
+        .map_or("", |_| ", and the quorum device counts as a node");
+    Some(format!(
+        "Quorum takes {needed} of the {total} votes, so {count} failed nodes can stop the \
+         cluster{device}."
+    ))
 }
 
 fn power_failures(results: &Results<'_>) -> Option<Summary> {

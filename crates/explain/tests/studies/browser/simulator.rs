@@ -66,7 +66,7 @@ fn native_digest(command: &str, directory: &Path) -> String {
         .unwrap();
     let text = String::from_utf8_lossy(&output.stdout);
     text.lines()
-        .find_map(|it| it.strip_prefix("Digest  "))
+        .find_map(|it| it.strip_prefix("Digest  ")?.split(' ').next())
         .unwrap_or_else(|| panic!("{command}: {output:?}"))
         .into()
 }

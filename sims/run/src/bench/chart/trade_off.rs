@@ -100,6 +100,9 @@ pub fn trade_off(conditions: &str, default: &str, rows: &[(String, Vec<Setting>)
 fn dot(svg: &mut String, setting: &Setting, default: &str, colour: usize, (x, y): (f64, f64)) {
     let (radius, class, unit) = if setting.is_default {
         (8.0, "large", "/h")
+    } else if setting.exclusions >= 1000.0 {
+        // Four bare digits would read as a year.
+        (3.5, "subtitle", "/h")
     } else {
         (3.5, "subtitle", "")
     };
