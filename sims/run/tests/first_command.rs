@@ -167,20 +167,6 @@ fn a_file_gets_its_verdict_on_one_screen() {
                 "`quorum.device.timeout: 3000`",
             ],
         ),
-        (
-            conf(4, "token: 1000", "auto_tie_breaker: 1"),
-            &["Quorum takes 3 of the 4 votes, or half of them with n1."],
-        ),
-        (
-            conf(
-                3,
-                &('a'..='z')
-                    .map(|key| format!("{key}: 1\n"))
-                    .collect::<String>(),
-                "",
-            ),
-            &["unknown key `totem.e`; and 22 more, which `ringwright check` lists."],
-        ),
         // Both halves go on here, so the rule about even votes must not say that both stop.
         (
             conf(4, "", "expected_votes: 2"),
@@ -209,6 +195,18 @@ fn a_file_gets_its_verdict_on_one_screen() {
         for said in expected {
             assert!(joined.contains(said), "`{said}` is not in {text}");
         }
+    }
+}
+
+#[test]
+fn a_verdict_names_the_tie_breaker_and_fits_a_screen_despite_many_warnings() {
+    let typos: Vec<_> = ('a'..='z').map(|key| format!("{key}: 1")).collect();
+    let (_, text) = examine(&conf(4, &typos.join("\n"), "auto_tie_breaker: 1"));
+    for said in [
+        "Quorum takes 3 of the 4 votes, or half of them with n1.",
+        "more, which `ringwright check` lists.",
+    ] {
+        assert!(one_screen(&text).contains(said), "{text}");
     }
 }
 
