@@ -200,8 +200,9 @@ fn a_file_gets_its_verdict_on_one_screen() {
 
 #[test]
 fn a_verdict_names_the_tie_breaker_and_fits_a_screen_despite_many_warnings() {
+    const TIE: &str = "auto_tie_breaker: 1\nauto_tie_breaker_node: 1";
     let typos: Vec<_> = ('a'..='z').map(|key| format!("{key}: 1")).collect();
-    let (_, text) = examine(&conf(4, &typos.join("\n"), "auto_tie_breaker: 1"));
+    let (_, text) = examine(&conf(4, &typos.join("\n"), TIE));
     for said in [
         "Quorum takes 3 of the 4 votes, or half of them with n1.",
         "more, which `ringwright check` lists.",
