@@ -64,8 +64,8 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 ///
 /// The cluster runs what its present members declare, and a resource only runs on nodes that
 /// declare it. If the members differ in a resource's settings or constraints, as during an upgrade,
-/// the declaration in force stays until its last node stops. A colocation or an order counts as a
-/// constraint of the resource that depends on the other.
+/// the declaration in force stays until its last node stops or goes on standby. A colocation or an
+/// order counts as a constraint of the resource that depends on the other.
 ///
 /// A resource whose monitor fails is restarted. It moves to another node after
 /// [several failures](Resource::migration_threshold), or after one failed start. It may return a

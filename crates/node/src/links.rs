@@ -129,7 +129,8 @@ impl Links {
     }
 
     /// Decrypts a datagram in place. Its message, if it completes one, then waits for the ring.
-    /// Returns the sending node if the datagram is a ping from a node to which no link works.
+    /// If the datagram is a ping from a node to which no link works, returns that node and the term
+    /// of its list.
     pub(crate) fn receive(
         &mut self,
         now: Instant,
@@ -137,7 +138,7 @@ impl Links {
         sender: SocketAddr,
         bytes: &mut [u8],
         outputs: &mut VecDeque<Output>,
-    ) -> Option<NodeId> {
+    ) -> Option<(NodeId, u32)> {
         // A dual-stack socket reports an IPv4 sender as an IPv4-mapped IPv6 address.
         let from = sender.ip().to_canonical();
         self.feed(now, knet::Input::Datagram { link, from, bytes });
@@ -164,16 +165,23 @@ impl Links {
         }
     }
 
-    /// Closes the paths of [`Links::admit_unlisted`], except to nodes that are configured by now.
-    pub(crate) fn drop_unlisted(&mut self, now: Instant, outputs: &mut VecDeque<Output>) {
-        if self.unlisted.is_empty() {
-            return;
+    /// Closes a node's paths from [`Links::admit_unlisted`], unless the node is configured by now.
+    pub(crate) fn drop_unlisted(
+        &mut self,
+        now: Instant,
+        node: NodeId,
+        outputs: &mut VecDeque<Output>,
+    ) {
+        if self.unlisted.keys().any(|(other, _)| *other == node) {
+            self.unlisted.retain(|(other, _), _| *other != node);
+            let mut config = self.knet.config().clone();
+            config.nodes.remove(&node);
+            self.handle(now, knet::Input::Reconfigure(config), outputs);
         }
-        let mut config = self.knet.config().clone();
-        for (node, _) in core::mem::take(&mut self.unlisted).keys() {
-            config.nodes.remove(node);
-        }
-        self.handle(now, knet::Input::Reconfigure(config), outputs);
+    }
+
+    pub(crate) fn set_list_term(&mut self, term: u32) {
+        self.knet.set_list_term(term);
     }
 
     /// Applies new addresses and timers, and keeps the paths of [`Links::admit_unlisted`].
@@ -222,14 +230,14 @@ impl Links {
     }
 
     /// Sorts the protocol's outputs: datagrams and events go to the caller, messages and hints to
-    /// the ring. `sender` is the source of the datagram that has caused them. Returns the node of
-    /// an [`Event::Caller`].
+    /// the ring. `sender` is the source of the datagram that has caused them. Returns the node and
+    /// the term of an [`Event::Caller`].
     fn take_outputs(
         &mut self,
         now: Instant,
         sender: Option<SocketAddr>,
         outputs: &mut VecDeque<Output>,
-    ) -> Option<NodeId> {
+    ) -> Option<(NodeId, u32)> {
         let mut pinging = None;
         while let Some(output) = self.knet.poll_output() {
             match output {
@@ -255,8 +263,11 @@ impl Links {
                 knet::Output::PortReported(node) => self.hint(LinkHint::PortReported(node)),
                 knet::Output::Restarted(node) => self.hint(LinkHint::Restarted(node)),
                 knet::Output::Event(event) => {
-                    if let Event::Caller { node, .. } = event {
-                        pinging = Some(node);
+                    if let Event::Caller {
+                        node, list_term, ..
+                    } = event
+                    {
+                        pinging = Some((node, list_term));
                     }
                     outputs.extend(self.on_event(event, sender).map(Output::Unstable));
                 }
@@ -293,7 +304,9 @@ impl Links {
     fn on_event(&mut self, event: Event, sender: Option<SocketAddr>) -> Option<Effect> {
         Some(match event {
             Event::Caller { .. } if !self.knet.config().reports_callers => return None,
-            Event::Caller { node, has_cluster } => Effect::Contact(Contact::Ping {
+            Event::Caller {
+                node, has_cluster, ..
+            } => Effect::Contact(Contact::Ping {
                 node,
                 from: sender?,
                 has_cluster,

@@ -185,7 +185,7 @@ pub enum PeerChangeError {
     /// A replacement removes its old node first, so a pair has to add the new node by itself. A
     /// single node is no majority of two, and can't grow.
     #[error(
-        "the present nodes would lack a majority at some step: bring nodes back, or add before you remove"
+        "the present nodes would lack a majority at some step: bring nodes back, or replace a lost node; a pair adds before it removes"
     )]
     NoMajority,
     /// The node to remove was lost, and may still run resources.

@@ -185,6 +185,8 @@ pub enum Event {
         node: NodeId,
         /// True if its [identity](crate::knet::Identity) has a cluster.
         has_cluster: bool,
+        /// The [term of its list of nodes](crate::knet::Knet::set_list_term).
+        list_term: u32,
     },
     /// The datagram just received answers a pending ping to this node, to which no link works. It
     /// was dropped, because it came from another address than the ping was sent to. See

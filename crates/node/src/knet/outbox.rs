@@ -24,6 +24,8 @@ pub(crate) struct Outbox {
     me: u16,
     /// What pings and pongs say about this node, if it has an identity.
     pub(crate) identity: Option<WireIdentity>,
+    /// The number in pings; see [`Knet::set_list_term`](crate::knet::Knet::set_list_term).
+    pub(crate) list_term: u32,
     /// The keys, ciphers and hashes.
     pub(crate) slots: Slots,
     /// The memory for datagrams and delivered messages.
@@ -42,6 +44,7 @@ impl Outbox {
         Self {
             me: wire_id(me),
             identity: None,
+            list_term: 0,
             slots,
             arena: Arena::default(),
             buffer: Vec::new(),
@@ -116,7 +119,7 @@ impl Outbox {
             time: encode_time(now),
             seq,
             timed,
-            number: 0,
+            number: self.list_term,
         };
         let bytes = self.encrypt_with_identity(Body::Ping(ping), link.node, None);
         link.on_ping_sent(now);

@@ -94,8 +94,8 @@ pub struct Ping {
     pub seq: u16,
     /// False for the extra ping that goes out every 8191 messages.
     pub timed: bool,
-    /// In a pong, the latest [`Data::number`] of the node that answers. 0 in pings, and from
-    /// libknet.
+    /// In a pong, the latest [`Data::number`] of the node that answers. In a ping, the term of its
+    /// sender's [agreed list of nodes](crate::knet::Knet::set_list_term). 0 from libknet.
     pub number: u32,
 }
 
@@ -325,7 +325,7 @@ impl Ping {
         to.extend_from_slice(&self.time);
         to.extend_from_slice(&self.seq.to_be_bytes());
         to.push(u8::from(self.timed));
-        // Pings, which have no number, keep exactly libknet's format.
+        // Beside corosync, pings have no number, and so keep exactly libknet's format.
         if self.number != 0 {
             to.extend_from_slice(&self.number.to_be_bytes());
         }

@@ -146,9 +146,6 @@ impl Node {
             present,
             is_quorate,
         };
-        if is_quorate {
-            self.drop_unlisted_links();
-        }
         if members != self.members {
             self.members = members.clone();
             self.report(Event::Members(members));

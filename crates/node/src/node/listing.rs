@@ -2,7 +2,6 @@
 //! links, the disk and the resources.
 
 use alloc::boxed::Box;
-use core::net::SocketAddr;
 
 use ringwright_totem::{Input as RingInput, NodeId, Target};
 
@@ -76,32 +75,6 @@ impl Node {
         Ok(())
     }
 
-    /// Opens a link to an unlisted node if this node may have missed the change that has added it.
-    /// The new node may be the only running node that has the new list, and offers that list once
-    /// the link is up.
-    pub(super) fn on_ping_without_link(&mut self, node: NodeId, link: u8, from: SocketAddr) {
-        let nodes = self.stack.config().nodes();
-        // A quorum includes a node that knows of each completed change, so a node with quorum needs
-        // no unlisted node.
-        if self.members.is_quorate || nodes.iter().any(|listed| listed.id == node) {
-            return;
-        }
-        // Any stored list outranks the list from the settings. So a node with an empty directory
-        // would adopt the outdated list of a removed node, and could form a second quorum with it.
-        if self.agreement.as_deref().is_some_and(Agreement::is_agreed)
-            && let Some(links) = &mut self.links
-        {
-            links.admit_unlisted(self.now, (node, link), from, &mut self.outputs);
-        }
-    }
-
-    /// Closes the links of [`Node::on_ping_without_link`].
-    pub(super) fn drop_unlisted_links(&mut self) {
-        if let Some(links) = &mut self.links {
-            links.drop_unlisted(self.now, &mut self.outputs);
-        }
-    }
-
     /// Stops the resources, and leaves the ring. One node of a pair first hands quorum over.
     pub(super) fn leave(&mut self) {
         match &mut self.agreement {
@@ -116,6 +89,9 @@ impl Node {
     /// Carries out the agreement's next effect. Returns false if there was none.
     pub(super) fn agree(&mut self) -> bool {
         let now = self.now;
+        if let (Some(links), Some(agreement)) = (&mut self.links, &self.agreement) {
+            links.set_list_term(agreement.term());
+        }
         let effect = self.with_agreement(|agreement, gate| agreement.poll_effect(now, gate));
         match effect.flatten() {
             None => return false,
@@ -133,6 +109,11 @@ impl Node {
                     let state = StoredState { ring_seq: 0, peers };
                     let bytes = state.encode(self.stack.config().me().0);
                     self.outputs.push_back(Output::Store(bytes));
+                }
+            }
+            Some(Effect::Unlink(node)) => {
+                if let Some(links) = &mut self.links {
+                    links.drop_unlisted(now, node, &mut self.outputs);
                 }
             }
             Some(Effect::Reconfigure) => self.apply_list(),

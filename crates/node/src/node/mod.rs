@@ -110,9 +110,12 @@ impl Node {
             _ if self.has_left => return Err(InputError::Leaving),
             Input::Datagram { link, from, bytes } => {
                 if let Some(links) = &mut self.links
-                    && let Some(node) = links.receive(now, link, from, bytes, &mut self.outputs)
+                    && let Some((node, term)) =
+                        links.receive(now, link, from, bytes, &mut self.outputs)
+                    && let Some(agreement) = &mut self.agreement
+                    && agreement.on_ping(now, node, term)
                 {
-                    self.on_ping_without_link(node, link, from);
+                    links.admit_unlisted(now, (node, link), from, &mut self.outputs);
                 }
             }
             Input::Timeout => {

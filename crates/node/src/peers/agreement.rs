@@ -34,6 +34,9 @@ const BEGIN_TIMEOUT: Duration = Duration::from_secs(10);
 const CHANGE_TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a node that leaves waits for the other members to store its last list.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the link to an unlisted node stays after that node's last ping without a link, in
+/// addition to the token timeout, which bounds the time between two pings.
+const UNLISTED_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a node's own settings say about the list.
 #[derive(Clone, Debug, Default)]
@@ -131,6 +134,8 @@ pub(crate) enum Effect {
     Send(NodeId, Vec<u8>),
     /// Store this text, and call [`Agreement::on_stored`].
     Store(String),
+    /// Close the link that [`Agreement::on_ping`] has asked for.
+    Unlink(NodeId),
     /// Count quorum by [`Agreement::ring_config`] from now on.
     Reconfigure,
     /// News for the program.
@@ -180,6 +185,8 @@ pub struct Agreement {
     /// The removed nodes that are still on the ring. They keep their links, so that they can leave
     /// in good order.
     lingering: BTreeMap<NodeId, Peer>,
+    /// The unlisted nodes with which this node compares lists, each with the end of its link.
+    unlisted: VecMap<NodeId, Instant>,
     request: Option<Request>,
     departure: Departure,
     /// True from an operator's word that this node's partner is off until the two nodes meet.
@@ -225,6 +232,7 @@ impl Agreement {
             askers: BTreeSet::new(),
             poll: None,
             lingering: BTreeMap::new(),
+            unlisted: VecMap::new(),
             request: None,
             departure: Departure::Stays,
             is_partner_off: false,
@@ -306,9 +314,9 @@ impl Agreement {
         }
     }
 
-    /// Returns true if this node's list comes from the cluster, and not only from its settings.
-    pub(crate) fn is_agreed(&self) -> bool {
-        self.list.term > 0
+    /// Returns the term of this node's list, which is 0 for the list from the settings.
+    pub(crate) fn term(&self) -> u32 {
+        u32::try_from(self.list.term).unwrap_or(u32::MAX)
     }
 
     /// Returns true if the node configures its own links, with [`Self::add_paths`].
@@ -448,6 +456,30 @@ impl Agreement {
         }
     }
 
+    /// Handles a ping from a node to which no link works, and whose list has this term. Returns true
+    /// if that node is unlisted, but needs a link so that the two nodes can compare their lists.
+    ///
+    /// Either this node has missed the change that has added the other node, and may have nobody
+    /// else to learn it from. Or the other node has missed its removal, and could form a second
+    /// quorum with a node whose directory was emptied.
+    pub(crate) fn on_ping(&mut self, now: Instant, from: NodeId, term: u32) -> bool {
+        // Any stored list outranks the list from the settings. So a node with an empty directory
+        // would adopt the outdated list of a removed node.
+        let are_both_stored = self.term() > 0 && term > 0;
+        // Within a term, lists only differ by steps towards the goal. Any other node of the same
+        // term may belong to another cluster with the same key, and must not impose its list.
+        let has_missed_change = term != self.term() || self.list.goal.has(from);
+        let is_listed = self.list.counted.has(from) || self.lingering.contains_key(&from);
+        let has_room = self.unlisted.len() < knet::NODES_MAX || self.unlisted.contains_key(&from);
+        if !are_both_stored || !has_missed_change || is_listed || !has_room {
+            return false;
+        }
+        let token = self.ring_config().timing().token();
+        self.unlisted.insert(from, now + token + UNLISTED_TIMEOUT);
+        self.poll.get_or_insert((now, POLL_PAUSES.0));
+        true
+    }
+
     /// Handles the content of a datagram from another node's agreement.
     pub(crate) fn on_datagram(&mut self, now: Instant, from: NodeId, content: &[u8]) {
         let Some((status, list)) = Status::decode(content) else {
@@ -480,6 +512,12 @@ impl Agreement {
         match list {
             // A node with an empty directory is new, so this list has removed its predecessor.
             Some(list) if self.list.term == 0 && list.term > 0 && !list.counted.has(self.me) => {}
+            // The step that has added this node was outranked, and will be taken again. A member
+            // still has to adopt the list, because its ring waits for that.
+            Some(list)
+                if list.goal.has(self.me)
+                    && !list.counted.has(self.me)
+                    && !self.ring.1.contains(&from) => {}
             Some(list) if needs_list => {
                 self.askers.insert(from);
                 self.store(now, list);
@@ -691,6 +729,13 @@ impl Agreement {
         // A node that has missed a change may not get into the ring before it knows all members.
         let mut outside: Vec<_> = self.list.counted.nodes.keys().copied().collect();
         outside.retain(|node| self.list.term > 1 && !self.ring.1.contains(node));
+        self.unlisted.retain(|node, until| {
+            if *until <= now {
+                self.effects.push_back(Effect::Unlink(*node));
+            }
+            *until > now
+        });
+        outside.extend(self.unlisted.keys());
         for node in members.iter().chain(&outside) {
             let known = self.heard.get(node).map(|status| status.rank);
             self.send(*node, known, members.contains(node));

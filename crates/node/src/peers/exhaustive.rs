@@ -101,7 +101,7 @@ impl Host {
             match effect {
                 Effect::Store(text) => self.writing = Some(text),
                 Effect::Reconfigure => self.configure(&self.agreement.ring_config()),
-                Effect::Send(..) | Effect::Event(_) | Effect::Leave => {}
+                Effect::Send(..) | Effect::Unlink(_) | Effect::Event(_) | Effect::Leave => {}
             }
         }
     }

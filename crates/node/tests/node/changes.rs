@@ -134,44 +134,81 @@ fn a_node_that_has_missed_changes_learns_them_from_nodes_that_it_does_not_know()
     assert_eq!(cluster.peers(5), [3, 4, 5, 6, 7]);
 }
 
-#[test]
-fn a_node_with_an_empty_directory_takes_no_list_from_a_removed_node() {
-    let mut cluster = Cluster::of(1..=4, |me| config(me, 4));
-    cluster.change(1, PeerChange::remove(4)).unwrap();
-    cluster.until(|it| !it.processes.contains_key(&4));
-    cluster.kill(3);
-    cluster.until_whole();
-    let replacement = PeerChange::replace(3, 5, address(5));
-    cluster.change(1, replacement).unwrap();
-    let current = |me| listing(me, [1, 2, 5]).resource(Resource::leased("worker"));
-    cluster.run(5, &current(5));
-    cluster.until_whole();
-    // By the list of node 3, nodes 1 and 3 would be a majority, beside nodes 2 and 5.
-    cluster.cut.extend([1, 3]);
-    cluster.disks.remove(&1);
-    cluster.run(1, &current(1));
-    cluster.run(3, &config(3, 4));
-    cluster.pass(60);
-    assert_eq!(cluster.peers(1), [1, 2, 5]);
-    assert!(!cluster.is_quorate(1) && cluster.is_quorate(2));
+/// Returns a cluster of nodes 1, 4 and 5. Nodes 2 and 3 were off when they were replaced.
+fn with_two_removed_nodes() -> Cluster {
+    let mut cluster = Cluster::of_three();
+    for (old, new) in [(3, 4), (2, 5)] {
+        cluster.kill(old);
+        cluster.until_whole();
+        let replacement = PeerChange::replace(old, new, address(new));
+        cluster.change(1, replacement).unwrap();
+        let config = listing(new, cluster.peers(1));
+        cluster.run(new, &config.resource(Resource::leased("worker")));
+        cluster.until_whole();
+    }
+    cluster
 }
 
 #[test]
-fn a_node_with_quorum_keeps_no_link_to_an_unlisted_node() {
+fn a_node_with_an_empty_directory_takes_no_list_from_an_unlisted_node() {
+    let mut cluster = with_two_removed_nodes();
+    // By the list of node 3, nodes 1 and 3 would be a majority, beside nodes 4 and 5.
+    cluster.cut.extend([1, 3]);
+    cluster.disks.remove(&1);
+    cluster.run(1, &listing(1, [1, 4, 5]));
+    cluster.start(3);
+    cluster.pass(60);
+    assert_eq!(cluster.peers(1), [1, 4, 5]);
+    assert!(!cluster.is_quorate(1) && cluster.is_quorate(4));
+}
+
+/// The emptied node has its first settings, by which it is a majority together with node 3.
+#[test]
+fn a_removed_node_is_told_before_it_serves_with_an_emptied_node() {
+    for emptied in [1, 2] {
+        let mut cluster = with_two_removed_nodes();
+        cluster.disks.remove(&emptied);
+        // The cut only lets the two nodes meet first, and is shorter than their wait for a lease.
+        cluster.cut.extend([emptied, 3]);
+        cluster.start(emptied);
+        cluster.start(3);
+        cluster.pass(5);
+        assert!(cluster.is_quorate(3));
+        cluster.cut.clear();
+        cluster.pass(60);
+        assert!(cluster.processes.keys().eq(&[1, 4, 5]), "{emptied}");
+        cluster.until_whole();
+        assert_eq!(cluster.peers(1), [1, 4, 5]);
+    }
+}
+
+fn has_link(cluster: &Cluster, from: u32, to: u32) -> bool {
+    let links = cluster.processes[&from].node.links().unwrap();
+    links.knet().links().any(|link| link.node == NodeId(to))
+}
+
+#[test]
+fn a_removed_node_that_returns_ends_and_disturbs_no_member() {
+    let mut cluster = with_two_removed_nodes();
+    let rings = cluster.processes[&1].rings.len();
+    cluster.start(3);
+    cluster.until(|it| !it.processes.contains_key(&3));
+    cluster.until(|it| !has_link(it, 1, 3));
+    assert_eq!(cluster.processes[&1].rings.len(), rings);
+    let restart = cluster.try_run(3, &config(3, 3));
+    assert_eq!(restart, Err(StartError::Removed));
+}
+
+#[test]
+fn neither_a_node_that_waits_to_be_added_nor_another_new_cluster_gets_a_link() {
     let mut cluster = Cluster::of_three();
-    let has_link = |it: &Cluster| {
-        let links = it.processes[&1].node.links().unwrap();
-        links.knet().links().any(|link| link.node == NodeId(4))
-    };
     cluster.run(4, &config(4, 4));
-    assert!(cluster.watch(STEP * 10_000, has_link).is_zero());
-    cluster.cut.extend([1, 4]);
-    cluster.until(has_link);
-    cluster.pass(10);
-    assert!(!cluster.is_quorate(1) && !cluster.is_quorate(4));
-    cluster.cut.clear();
-    cluster.until(|it| it.is_quorate(1));
-    assert!(cluster.watch(STEP * 10_000, has_link).is_zero());
+    for me in [8, 9] {
+        cluster.run(me, &listing(me, [1, 8, 9]));
+    }
+    let is_linked = |it: &Cluster| [4, 8, 9].iter().any(|node| has_link(it, 1, *node));
+    assert!(cluster.watch(STEP * 20_000, is_linked).is_zero());
+    assert!(cluster.is_quorate(8));
 }
 
 /// Node 1 keeps a long lease, and never hears of the new nodes, but node 2 makes its old majority.

@@ -187,6 +187,12 @@ impl Knet {
         });
     }
 
+    /// Makes pings tell the term of this node's agreed list of nodes, by which a receiver that
+    /// doesn't list this node sees that the two lists differ. Default: 0, for no such list.
+    pub fn set_list_term(&mut self, term: u32) {
+        self.outbox.list_term = term;
+    }
+
     /// Returns the next output.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outbox.outputs.pop_front()

@@ -70,11 +70,15 @@ impl Knet {
             }
             has_cluster = sender_identity.cluster.is_some();
         }
-        if matches!(packet.body, Body::Ping(_))
+        if let Body::Ping(ping) = packet.body
             && ![NodeId(0), self.config.me].contains(&node)
             && index.is_none_or(|index| !self.hosts[index].is_direct())
         {
-            self.outbox.event(Event::Caller { node, has_cluster });
+            self.outbox.event(Event::Caller {
+                node,
+                has_cluster,
+                list_term: ping.number,
+            });
             // A cluster that looks for its nodes expects such pings, so they don't count as dropped.
             if index.is_none() && self.config.reports_callers {
                 return Ok(());
