@@ -91,7 +91,13 @@ fn outcome(kinds: &str, text: &str) -> Outcome {
         None => lab
             .view(1)
             .filter(|view| view.quorum > 0)
-            .map(Outcome::Runs),
+            // Without a stored sequence, ringwright draws its first ring id at random.
+            .map(|view| {
+                Outcome::Runs(View {
+                    ring_id: String::new(),
+                    ..view
+                })
+            }),
     });
     drop(lab); // Ends the daemon.
     child.wait().unwrap();
