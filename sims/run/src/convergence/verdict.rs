@@ -134,7 +134,7 @@ fn print(results: &Results<'_>, page: &Path) -> io::Result<()> {
     }
     let links = (file.links() > 1).then(|| "A cut hits all links of a node.".into());
     let patient = (file.variants[0].program == Program::Patient)
-        .then(|| "With these timers or quorum options, ringwright waits as corosync does.".into());
+        .then(|| "With these timers or quorum options, ringwright has corosync's timeouts.".into());
     let notes = patient.into_iter().chain(links);
     let notes = notes.chain(file.refusals.iter().cloned());
     let notes = notes.chain(file.watchdog_warning(&Vec::new()));
@@ -226,6 +226,7 @@ fn split_brain(results: &Results<'_>) -> String {
     let remedy = match (cause, file.nodes()) {
         (Split::TwoNode, 2) => "Use fencing, or replace `two_node` by a quorum device.",
         (Split::TwoNode, _) => "Remove `two_node`, which is meant for two nodes.",
+        (Split::MovingTieBreaker, _) => "Name one node in `auto_tie_breaker_node`.",
         _ => "Only fencing then keeps a service from running twice.",
     };
     format!("Yes: {cause}. {when} {remedy}")
@@ -252,7 +253,13 @@ fn blocking(results: &Results<'_>) -> String {
         let rules = ["no-votes", "heavy-node", "even-votes"];
         let findings = file.findings().into_iter();
         let found = findings.filter(|found| rules.contains(&found.rule.name));
-        sentences.extend(found.map(|found| format!("Yes: {}.", found.message)));
+        sentences.extend(found.map(|found| match found.rule.name {
+            "even-votes" => format!(
+                "Not when one node fails, but in an even split. There are {}.",
+                found.message
+            ),
+            _ => format!("Yes: {}.", found.message),
+        }));
     }
     if sentences.is_empty() {
         sentences.push("Not when one node fails.".into());
