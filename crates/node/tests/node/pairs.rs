@@ -99,8 +99,13 @@ fn a_replaced_witness_counts_no_more() {
     assert_eq!(list.to_string(), "peers 1 2 4 (witness), majority");
     cluster.run(3, &with_witness(3));
     cluster.cut.extend([2, 3]);
+    // The old witness ends once node 2 has told it of its removal.
+    cluster.until(|it| {
+        assert!(!it.processes.contains_key(&3) || !it.is_quorate(3));
+        !it.processes.contains_key(&3)
+    });
     cluster.pass(30);
-    assert!(!cluster.is_quorate(2) && !cluster.is_quorate(3));
+    assert!(!cluster.is_quorate(2));
     assert_eq!(cluster.holder(), Some(1));
 }
 
