@@ -456,8 +456,8 @@ impl Agreement {
         }
     }
 
-    /// Handles a ping from a node to which no link works, and whose list has this term. Returns true
-    /// if that node is unlisted, but needs a link so that the two nodes can compare their lists.
+    /// Handles a ping from a node to which no link works, and whose list has this term. Returns
+    /// true if that node is unlisted, but needs a link so that the two can compare their lists.
     ///
     /// Either this node has missed the change that has added the other node, and may have nobody
     /// else to learn it from. Or the other node has missed its removal, and could form a second

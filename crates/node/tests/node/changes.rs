@@ -100,7 +100,7 @@ fn a_replacement_of_an_unknown_node_is_refused_unless_it_is_a_repetition() {
     }
 }
 
-/// Returns a cluster of five in which nodes 6 and 7 have replaced nodes 1 and 2, while node 5 is off.
+/// Returns five nodes, of which 6 and 7 have replaced nodes 1 and 2, while node 5 is off.
 fn after_two_replacements() -> Cluster {
     let mut cluster = Cluster::of(1..=5, |me| config(me, 5));
     cluster.kill(5);

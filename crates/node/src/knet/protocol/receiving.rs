@@ -79,7 +79,7 @@ impl Knet {
                 has_cluster,
                 list_term: ping.number,
             });
-            // A cluster that looks for its nodes expects such pings, so they don't count as dropped.
+            // A cluster that looks for its nodes expects such pings, so they aren't counted.
             if index.is_none() && self.config.reports_callers {
                 return Ok(());
             }
