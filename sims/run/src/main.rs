@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use ringwright_conf::CorosyncVersion;
 use ringwright_conf::term::{Failure, Outcome, unusable};
-use ringwright_run::bench::table::wrapped;
+use ringwright_run::bench::text::hanging;
 use ringwright_run::options::RunOptions;
 use ringwright_run::pages::html;
 use ringwright_run::{Subject, SubjectKind, convergence, master1, run};
@@ -51,7 +51,7 @@ fn examples_and_scenarios() -> String {
         "Examples:\n  cargo run\n  {PROGRAM} corosync.conf\n  {PROGRAM} cut --conf corosync.conf --as ringwright\n\nScenarios:"
     );
     for kind in SubjectKind::all() {
-        let sentence = wrapped(kind.sentence(), 84).replace('\n', &format!("\n{:16}", ""));
+        let sentence = hanging(kind.sentence(), 16, 100);
         let _ = write!(text, "\n  {:<14}{sentence}", kind.name());
     }
     text + "\n\nWhere a message names the program `ringwright`, use `cargo run -p ringwright-explain --`,\nor for `check`, `cargo run -p ringwright-daemon --bin ringwright --`."

@@ -14,7 +14,7 @@ use ringwright_step::scenario::master1::SPLIT_BRAIN_DAY;
 use ringwright_step::timeline::View;
 use ringwright_step::{Implementation, World};
 
-use crate::bench::table::wrapped;
+use crate::bench::text::hanging;
 use crate::options::RunOptions;
 use crate::pages::html::{self, Page};
 use crate::pages::{before_repair, figure, film, story};
@@ -220,7 +220,7 @@ impl Report {
             } else {
                 (BAD, "NOT as expected")
             };
-            let line = wrapped(&line, 83).replace('\n', &format!("\n{:17}", ""));
+            let line = hanging(&line, 17, 100);
             writeln!(out, "{style}{word}{style:#}  {line}")?;
         }
         // A split brain that corosync.conf permits breaks no property, and a scenario may expect

@@ -9,7 +9,7 @@ use anstyle::{AnsiColor, Style};
 use ringwright_step::Timeline;
 use ringwright_step::timeline::View;
 
-use crate::bench::table::wrapped;
+use crate::bench::text::hanging;
 use crate::pages::story::{self, Kind, StoryEvent};
 
 const BOLD: Style = Style::new().bold();
@@ -126,8 +126,8 @@ pub(crate) fn print_losses(out: &mut dyn Write, timeline: &Timeline) -> io::Resu
         "Lost", "Cause"
     )?;
     for lost in lost {
-        let (cause, indent) = (lost.cause.to_string(), cause_width + 11);
-        let paths = wrapped(&lost.paths, 100 - indent).replace('\n', &format!("\n{:indent$}", ""));
+        let cause = lost.cause.to_string();
+        let paths = hanging(&lost.paths, cause_width + 11, 100);
         writeln!(out, "{:>7}  {cause:<cause_width$}  {paths}", lost.count)?;
     }
     Ok(())

@@ -512,8 +512,10 @@ impl Agreement {
         match list {
             // A node with an empty directory is new, so this list has removed its predecessor.
             Some(list) if self.list.term == 0 && list.term > 0 && !list.counted.has(self.me) => {}
-            // The step that has added this node was outranked, and will be taken again. A member
-            // still has to adopt the list, because its ring waits for that.
+            // A later term has outranked the step that added this node. The goal still has this
+            // node, so the step will be taken again, and this node must not end as if removed. If
+            // the sender is on this node's ring, the list is adopted all the same, because that
+            // ring takes no step until all its members have stored the list.
             Some(list)
                 if list.goal.has(self.me)
                     && !list.counted.has(self.me)

@@ -21,7 +21,7 @@ use serde::Serialize;
 use super::release::{Release, VersionHints};
 use super::table::seconds;
 
-/// The most warnings in an answer, which so still fits a screen.
+/// The most warnings that an answer shows, so that the answer still fits a screen.
 const WARNINGS_MAX: usize = 5;
 /// The lowest `token` that is recommended, in ms. It was corosync's default until 3.0. Below it,
 /// lost packets matter more than stalls.

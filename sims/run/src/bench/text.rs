@@ -9,16 +9,18 @@ use crate::bench::table::wrapped;
 /// The most columns of any line.
 const WIDTH: usize = 100;
 
+/// Wraps a text that begins in column `indent`, and indents its further lines to that column. No
+/// line goes beyond column `width`.
+pub fn hanging(text: &str, indent: usize, width: usize) -> String {
+    wrapped(text, width.saturating_sub(indent)).replace('\n', &format!("\n{:indent$}", ""))
+}
+
 pub fn paragraph(out: &mut dyn Write, text: &str) -> io::Result<()> {
     writeln!(out, "{}", wrapped(text, width(WIDTH)))
 }
 
 pub fn list_item(out: &mut dyn Write, text: &str) -> io::Result<()> {
-    writeln!(
-        out,
-        "* {}",
-        wrapped(text, width(WIDTH) - 2).replace('\n', "\n  ")
-    )
+    writeln!(out, "* {}", hanging(text, 2, width(WIDTH)))
 }
 
 /// Prints a paragraph with a label in the margin.
@@ -29,8 +31,6 @@ pub fn labelled(out: &mut dyn Write, label: &str, text: &str) -> io::Result<()> 
     let (mark, text) = text
         .strip_prefix("* ")
         .map_or(("", text), |rest| ("* ", rest));
-    let indent = MARGIN + mark.len();
-    let text = wrapped(text, width(WIDTH).saturating_sub(indent));
-    let text = text.replace('\n', &format!("\n{:indent$}", ""));
+    let text = hanging(text, MARGIN + mark.len(), width(WIDTH));
     writeln!(out, "{bold}{label:MARGIN$}{bold:#}{mark}{text}")
 }

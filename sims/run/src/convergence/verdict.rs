@@ -284,7 +284,8 @@ fn further_failures(results: &Results<'_>) -> Option<String> {
     let exclusivity = Some(options.exclusivity()).filter(|found| found.split.is_none())?;
     let mut votes: Vec<u32> = exclusivity.votes.iter().map(|(_, votes)| *votes).collect();
     // A device that allows no split brain has one vote.
-    let total = votes.iter().sum::<u32>() + u32::from(options.device.is_some());
+    let device_votes = u32::from(options.device.is_some());
+    let total = votes.iter().sum::<u32>() + device_votes;
     let needed = total.max(options.expected_votes) / 2 + 1;
     if let Some(node) = exclusivity.tie_breaker {
         let name = names(results, [node]);
@@ -292,12 +293,10 @@ fn further_failures(results: &Results<'_>) -> Option<String> {
             "Quorum takes {needed} of the {total} votes, or half of them with {name}."
         ));
     }
-    // The fewest failures are those of the nodes with the most votes.
+    // Quorum is lost soonest if the nodes with the most votes fail first, so they are sorted last.
     votes.sort_unstable();
-    let keeps_quorum = |failed: &usize| {
-        let device = u32::from(options.device.is_some());
-        votes[..votes.len() - failed].iter().sum::<u32>() + device >= needed
-    };
+    let keeps_quorum =
+        |failed: &usize| votes[..votes.len() - failed].iter().sum::<u32>() + device_votes >= needed;
     let count = (0..votes.len()).take_while(keeps_quorum).count();
     let device = options
         .device
