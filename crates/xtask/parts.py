@@ -49,7 +49,7 @@ def search(name, subject, test, *counts, environment="", options=""):
 
 
 def task(name, subject, *inputs, lane=HOSTS):
-    # With its own flag for the linker, `crates/xtask/packages` would discard the release build that the other parts share.
+    # The programs are checked as they are shipped, whatever flags the caller's shell sets.
     return Part(name, subject, f"RUSTFLAGS= crates/xtask/{name}", (*PROGRAMS, f"crates/xtask/{name}", *inputs), lane=lane)
 
 
