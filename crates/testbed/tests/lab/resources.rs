@@ -330,7 +330,7 @@ fn moves_keep_their_constraint_only_if_needed() {
         String::from_utf8_lossy(&output.stdout).into_owned()
     };
     let is_constrained = || run("constraint").contains("cli-prefer-ClusterIP");
-    run("property set stonith-enabled=false");
+    // As in the tutorial, there is no fence device, and `stonith-enabled` keeps its default.
     run(&format!(
         "resource create ClusterIP IPaddr2 ip={FLOATING} --wait=60"
     ));

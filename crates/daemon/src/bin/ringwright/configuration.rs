@@ -66,6 +66,17 @@ impl Configuration {
         }
     }
 
+    /// Returns the configuration as the scheduler gets it, for predicting the effect of a change.
+    ///
+    /// [`Configuration::read`] won't do for that. It lacks the time for rules, and without a fence
+    /// device the scheduler would start nothing from it.
+    pub(crate) fn read_for_scheduler(&self) -> Result<Cib, Failure> {
+        if self.file.is_some() {
+            return self.read();
+        }
+        input::fetch_scheduler_input(&self.control, self.control.resources()?.now)
+    }
+
     /// Changes the configuration, and warns of settings without effect that the change has
     /// introduced. `edit` may be called several times; if it fails, nothing changes.
     pub(crate) fn change<T>(&self, edit: impl Fn(&mut Cib) -> EditResult<T>) -> Result<T, Failure> {

@@ -88,7 +88,7 @@ impl Destination {
         // The constraint prefers the target, or else bans the node that the resource has left.
         // Earlier bans from other nodes must stay.
         let node = self.node.as_ref().unwrap_or(&before[0]);
-        if stays_without_constraint(&now, &id, node)? {
+        if stays_without_constraint(self.target.configuration.read_for_scheduler()?, &id, node)? {
             self.target
                 .configuration
                 .change(|cib| resource::clear(cib, &id, Some(node)))?;
@@ -238,12 +238,11 @@ fn describe_lifted_bans(before: &Cib, after: &Cib) -> String {
 }
 
 /// Returns true if a resource would stay in place without its `move` or `ban` that names `node`.
-fn stays_without_constraint(cib: &Cib, id: &str, node: &str) -> Result<bool, Failure> {
-    let mut free = cib.clone();
-    resource::clear(&mut free, id, Some(node))?;
+fn stays_without_constraint(mut cib: Cib, id: &str, node: &str) -> Result<bool, Failure> {
+    resource::clear(&mut cib, id, Some(node))?;
     let placed =
-        place(&free, &Options::default()).map_err(|error| Failure::new(error.to_string()))?;
+        place(&cib, &Options::default()).map_err(|error| Failure::new(error.to_string()))?;
     let leaves = |verb| matches!(verb, Verb::Move | Verb::Migrate | Verb::Stop | Verb::Demote);
     let mut changes = placed.changes.iter();
-    Ok(!changes.any(|it| leaves(it.verb) && is_inside(cib, id, &it.resource)))
+    Ok(!changes.any(|it| leaves(it.verb) && is_inside(&cib, id, &it.resource)))
 }

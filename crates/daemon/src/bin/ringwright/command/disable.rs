@@ -61,7 +61,7 @@ impl SafetyOptions {
         configuration: &Configuration,
         ids: &[String],
     ) -> Result<Vec<String>, Failure> {
-        let mut cib = configuration.read()?;
+        let mut cib = configuration.read_for_scheduler()?;
         let ids = tag::resolved(&cib, ids);
         ids.iter()
             .try_for_each(|id| resource::set_disabled(&mut cib, id, true))?;

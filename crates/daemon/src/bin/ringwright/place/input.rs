@@ -145,10 +145,15 @@ pub(super) fn fetch_live_cib(control: &Control, options: &str) -> Result<Cib, Fa
             "Pacemaker runs the resources here\n{instead}"
         )));
     }
+    fetch_scheduler_input(control, state.now)
+}
+
+/// Returns what the running cluster's scheduler decides on, dated `now` (seconds since 1970).
+pub(crate) fn fetch_scheduler_input(control: &Control, now: u64) -> Result<Cib, Failure> {
     let placed: resources::Cib = control.ask(&Request::PlacedCib)?;
     let parsed = Cib::parse("cluster", &placed.xml).map_err(Failure::new)?;
     let mut cib = parsed.cib;
-    cib.attrs.set("execution-date", &state.now.to_string());
+    cib.attrs.set("execution-date", &now.to_string());
     Ok(cib)
 }
 
