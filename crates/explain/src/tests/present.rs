@@ -346,3 +346,33 @@ fn an_old_fatal_error_explains_the_only_missing_node() {
     ));
     assert_eq!(first(&found), "ringwrightd ended on n3: a reason.");
 }
+
+#[test]
+fn a_fatal_error_does_not_explain_an_outage_that_began_after_the_node_was_back() {
+    // The node is back at 08:00:10. A ring of two seconds doesn't separate two outages.
+    for (lost_at, is_blamed) in [(12, true), (30, false)] {
+        let files = (1..=3).map(|node| {
+            let line =
+                |second: u32, text: &str| format!("Jun 10 08:00:{second:02} n{node} {text}\n");
+            let daemon = |second, text: &str| line(second, &format!("ringwrightd[7]: {text}"));
+            let mut log = format!("# ringwright collect: node n{node}\n");
+            if node == 2 {
+                log += &daemon(0, "ringwright: a reason");
+                log += &line(
+                    1,
+                    "systemd[1]: corosync.service: Main process exited, code=exited, status=1/FAILURE",
+                );
+                log += &daemon(9, "node 2 (n2) of /etc/corosync/corosync.conf");
+            }
+            log += &daemon(10, "ring 1.9: members[3]: 1 2 3; joined[1]: 2");
+            if node != 3 {
+                log += &daemon(lost_at, "left[1]: 3");
+                log += &daemon(lost_at, "ring 1.d: members[2]: 1 2; joined[0]:");
+            }
+            log += &daemon(40, "ring 1.11: members[3]: 1 2 3; joined[1]: 3");
+            log + &votes(node, &[1, 2, 3], "Quorate")
+        });
+        let found = text(&files.collect::<String>());
+        assert_eq!(first(&found).contains("a reason"), is_blamed, "{found:#?}");
+    }
+}

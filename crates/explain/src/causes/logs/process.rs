@@ -323,9 +323,12 @@ fn own_failure(case: &Case, host: &HostEvidence) -> Option<Claim> {
         });
     let is_over = host.state.daemon.is_some()
         || later().any(|event| matches!(event, LogEvent::Starts | LogEvent::Boots));
-    // After a new start, the error only explains an outage that has ended too.
-    let explains_outage =
-        case.outage.is_some() && case.is_healed() && case.is_recent(entry.at, 60.0);
+    // After a new start, the error only explains an outage that has ended too, and that didn't
+    // begin after the node was back.
+    let explains_outage = case.outage.is_some()
+        && case.is_healed()
+        && case.is_recent(entry.at, 60.0)
+        && !case.is_over(entry.at);
     if !has_ended || is_over && !explains_outage {
         return None;
     }
