@@ -178,7 +178,7 @@ impl Connection {
 fn connect_error(path: &Path, error: &io::Error) -> Failure {
     let why = match error.kind() {
         io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => {
-            "no daemon runs there (`ringwright node` starts one)".into()
+            "no daemon runs there (start its service, or `ringwright node`)".into()
         }
         io::ErrorKind::PermissionDenied => {
             "only root and the daemon's own user may use the control socket".into()

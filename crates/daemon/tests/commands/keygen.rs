@@ -59,4 +59,5 @@ fn invalid_key_sizes_are_refused() {
     }
     let (status, _, err) = keygen(directory.path(), &["-k", "no/such/directory/key"]);
     assert_eq!(status, 2, "{err}");
+    assert!(err.contains("its directory doesn't exist"), "{err}");
 }

@@ -56,6 +56,8 @@ impl Keygen {
             io::ErrorKind::AlreadyExists => Failure::new(format!(
                 "{name} exists: with another key this node can't reach the other nodes; --force replaces it"
             )),
+            // The error would name the temporary file.
+            io::ErrorKind::NotFound => unusable(&name, "its directory doesn't exist"),
             _ => unusable(&name, error),
         })?;
         anstream::eprintln!("{name}: written; copy it to every node and keep its mode");

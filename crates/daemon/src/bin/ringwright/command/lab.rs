@@ -19,6 +19,7 @@ const PROGRAM: &str = "ringwright-lab";
 /// Arguments for the other program, which documents them.
 #[derive(Debug, Args)]
 pub(crate) struct LabArgs {
+    /// The command's arguments and options, which `--help` describes
     #[arg(
         value_name = "WORD",
         trailing_var_arg = true,
