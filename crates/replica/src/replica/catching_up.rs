@@ -105,7 +105,8 @@ fn is_behind(shared: &Shared) -> bool {
 /// lack nothing.
 fn wanted_snapshot(shared: &Shared) -> Option<u64> {
     if shared.is_left_behind() {
-        Some(shared.log.last().index)
+        // No donor has a snapshot of uncommitted entries, and they may need this member's vote.
+        Some(shared.known_committed().max(shared.progress.applied + 1))
     } else if shared.waits_at_upgrade() {
         Some(shared.progress.applied + 1)
     } else {

@@ -246,6 +246,13 @@ fn every_schedule_is_linearizable() {
     assert!(answered > count * 20 && from_leases > count && loads > count * 3);
 }
 
+/// In this schedule, a member is stuck at a command that the others have skipped, and its long log
+/// ends with entries that can't be committed without it.
+#[test]
+fn a_stalled_member_that_the_majority_needs_gets_a_snapshot() {
+    play(3155);
+}
+
 /// Lets a host read, and then pauses it together with its clock while the other hosts commit a
 /// command. Returns true if the host answers its next read although it is cut off, and so misses
 /// that command.
