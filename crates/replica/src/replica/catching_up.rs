@@ -177,6 +177,14 @@ impl CatchUp {
         self.download = None;
     }
 
+    /// Prepares for a term, with whose log this member's log may not be matched yet.
+    pub(super) fn on_following(&mut self, shared: &Shared) {
+        // If this member has overtaken a snapshot that it began to fetch earlier, `install` would
+        // take that snapshot for a sign that the term lacks committed entries.
+        self.download
+            .take_if(|it| it.snapshot.last.index < shared.known_committed());
+    }
+
     /// Returns true if this member lacks something, and can take it now.
     fn is_ready(&self, shared: &Shared) -> bool {
         shared.following.is_some()

@@ -142,6 +142,7 @@ impl Replica {
         let proposal = admission.proposal.clone();
         self.follower = Follower::begin(&mut self.shared, sequencer, admission);
         self.elector.on_following();
+        self.catch_up.on_following(&self.shared);
         self.health.on_sequencer(&mut self.shared, sequencer);
         if !was_following {
             let nodes: Vec<u32> = self.shared.links.nodes().collect();

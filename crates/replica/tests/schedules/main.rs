@@ -253,6 +253,13 @@ fn a_stalled_member_that_the_majority_needs_gets_a_snapshot() {
     play(3155);
 }
 
+/// In this schedule, a member begins to fetch a snapshot, gets further by itself, and then follows
+/// a new term. It must keep its log.
+#[test]
+fn an_overtaken_snapshot_is_not_resumed() {
+    play(19_991);
+}
+
 /// Lets a host read, and then pauses it together with its clock while the other hosts commit a
 /// command. Returns true if the host answers its next read although it is cut off, and so misses
 /// that command.
