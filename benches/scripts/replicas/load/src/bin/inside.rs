@@ -47,18 +47,14 @@ async fn main() -> Result<(), Failure> {
     let peers = [1, 2, 3].map(|id| (u32::from(id), IpAddr::from([127, 0, 77, id])));
     let mut maps = Vec::new();
     for (me, _) in peers {
-        let node = Node::builder(me)
-            .replication()
-            .peers(peers)
-            .key([7; 32])
-            .start()
-            .await?;
-        let mut map = node
-            .replica("map", Map::default())
-            .read_leases()
-            .in_memory();
+        let mut node = Node::builder(me).replication().peers(peers).key([7; 32]);
         if let [directory] = directory {
-            map = map.store(format!("{directory}/{me}"));
+            node = node.store(format!("{directory}/{me}"));
+        }
+        let node = node.start().await?;
+        let mut map = node.replica("map", Map::default()).read_leases();
+        if directory.is_empty() {
+            map = map.in_memory();
         }
         maps.push(map.await?);
     }
