@@ -93,6 +93,11 @@ fn commands_without_effect_fail(lab: &Lab) {
             .success()
     );
     fails("cluster cib-push old.xml", "older than the configuration");
+    succeeds(
+        "resource defaults set create id=lately meta maintenance=true rule date gt 2020-01-01",
+    );
+    fails("resource restart web --wait=5", "in maintenance");
+    succeeds("resource defaults set delete lately");
     succeeds("resource unmanage web");
     fails("resource restart web", "unmanaged");
     fails("resource disable web --wait=20", "is still running");

@@ -363,4 +363,10 @@ fn moves_keep_their_constraint_only_if_needed() {
         run("resource move ClusterIP n3"),
         "cli-ban-ClusterIP-on-n3 is deleted\nClusterIP runs on n3\n"
     );
+    // `disable --safe` predicts the effect of a change in the same way.
+    run("resource create web ocf:heartbeat:Dummy --wait=60");
+    run("constraint order ClusterIP then web");
+    let disable = [RINGWRIGHT, "resource", "disable", "--safe", "ClusterIP"];
+    let refusal = String::from_utf8(lab.exec(1, &disable).stderr).unwrap();
+    assert!(refusal.contains("would affect web"), "{refusal}");
 }

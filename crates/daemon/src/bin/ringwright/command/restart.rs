@@ -63,7 +63,9 @@ impl Restart {
                 "{id} is not running{there}: see `ringwright status`"
             )));
         }
-        if overview(&cib, &Options::default())
+        // A rule may limit maintenance to certain dates.
+        let dated = self.configuration.read_for_scheduler()?;
+        if overview(&dated, &Options::default())
             .is_ok_and(|shown| is_unmanaged(&shown.resources, &inside))
         {
             return Err(Failure::new(format!(
