@@ -9,6 +9,7 @@ mod ranking;
 use std::io::{self, Write};
 
 use anstyle::{AnsiColor, Style};
+use regex::Regex;
 use ringwright_conf::term::{width, wrapped};
 use serde::Serialize;
 
@@ -85,6 +86,15 @@ impl Answer {
     #[cfg(test)]
     pub(crate) fn confidence(&self) -> Confidence {
         self.confidence
+    }
+
+    /// Replaces the unit `corosync` with `ringwright` in the commands for systemd.
+    pub(crate) fn name_own_unit(&mut self) {
+        let unit = Regex::new(r"((?:journalctl|systemctl)[-a-z ]* )corosync([^-]|$)")
+            .expect("a valid pattern");
+        for text in [&mut self.check, &mut self.remedy, &mut self.more] {
+            *text = unit.replace_all(text, "${1}ringwright$2").into_owned();
+        }
     }
 
     /// Says how sure the answer is. Evidence can only prove a cause, and not its remedy.

@@ -201,9 +201,23 @@ pub(crate) fn in_logs(
     asked: Option<RequestedTime>,
     other_claims: &OtherClaims,
 ) -> (Vec<Answer>, Facts) {
-    let all = Case::new(input, cluster);
-    let mut incidents = incident::split(&all);
-    let symptoms = symptom::present(&all);
+    let has_only_own_unit = input.has_only_own_unit();
+    let (mut answers, facts) = in_chosen_incident(&Case::new(input, cluster), asked, other_claims);
+    // The rules name corosync's unit, which would start the wrong daemon here.
+    if has_only_own_unit {
+        answers.iter_mut().for_each(Answer::name_own_unit);
+    }
+    (answers, facts)
+}
+
+/// Chooses the incident, and explains it.
+fn in_chosen_incident(
+    all: &Case,
+    asked: Option<RequestedTime>,
+    other_claims: &OtherClaims,
+) -> (Vec<Answer>, Facts) {
+    let mut incidents = incident::split(all);
+    let symptoms = symptom::present(all);
     let is_in_ring = symptoms
         .iter()
         .any(|symptom| matches!(symptom.layer, Layer::Members | Layer::Links));
@@ -212,7 +226,7 @@ pub(crate) fn in_logs(
         && symptoms.first().is_some_and(|first| {
             first.layer != Layer::Quorum || first.is_minor || all.is_collected
         });
-    let lasting = incident::lasting_loss(&all, &incidents, is_ring_intact)
+    let lasting = incident::lasting_loss(all, &incidents, is_ring_intact)
         .filter(|_| asked.is_none() && (is_in_ring || is_ring_intact));
     let nearest = || {
         incident::choose(&incidents, asked)
@@ -220,7 +234,7 @@ pub(crate) fn in_logs(
             .map(|it| (it, incidents[it]))
     };
     let Some((chosen, incident)) = lasting.or_else(nearest) else {
-        return with_facts(&all, asked.is_none(), other_claims);
+        return with_facts(all, asked.is_none(), other_claims);
     };
     let is_current = asked.is_none() || chosen + 1 == incidents.len();
     let (answers, mut facts) = with_facts(

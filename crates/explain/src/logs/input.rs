@@ -120,11 +120,21 @@ pub struct Input {
     pub is_shortened: bool,
     /// The width in characters to which the lines of a log were truncated, if they were.
     pub cut: Option<usize>,
+    /// The units of `DAEMON_UNITS` that systemd's messages name.
+    units: BTreeSet<&'static str>,
     /// Packet captures, which aren't read here.
     pub captures: Vec<PathBuf>,
 }
 
+/// The units of systemd that can run a node. ringwrightd runs in either of them.
+const DAEMON_UNITS: [&str; 2] = ["corosync.service", "ringwright.service"];
+
 impl Input {
+    /// Returns true if the logs show nodes in the unit `ringwright`, and none in `corosync`.
+    pub(crate) fn has_only_own_unit(&self) -> bool {
+        self.units.iter().eq(&["ringwright.service"])
+    }
+
     /// Returns true if nothing was recognised.
     pub fn is_empty(&self) -> bool {
         self.sections.is_empty() && self.notes.is_empty() && self.collected.is_empty()
@@ -459,6 +469,10 @@ impl Reader<'_> {
         self.clock = parsed.at.or(self.clock);
         let host = parsed.host.filter(|_| !self.is_collected).map(safe_name);
         parsed.host = host.as_deref();
+        if parsed.program == "systemd" {
+            let named = DAEMON_UNITS.iter().filter(|it| parsed.text.contains(*it));
+            self.input.units.extend(named);
+        }
         let found = LogEvent::parse(&parsed);
         let is_event = found
             .iter()

@@ -327,6 +327,20 @@ fn the_port_of_a_connected_quorum_server_is_not_blamed() {
 }
 
 #[test]
+fn advice_names_the_unit_that_has_run_the_node() {
+    for unit in ["corosync", "ringwright"] {
+        let found = text(&format!(
+            "Jun 10 08:00:00 n3 ringwrightd[7]: ring 1.9: members[3]: 1 2 3; joined[2]: 1 2\n\
+             Jun 10 09:00:00 n3 systemd[1]: {unit}.service: \
+             Main process exited, code=killed, status=9/KILL\n"
+        ));
+        let (check, remedy) = (&found[0].check, &found[0].remedy);
+        assert!(check.contains(&format!("journalctl -u {unit} ")), "{check}");
+        assert!(remedy.contains(&format!("start {unit}`")), "{remedy}");
+    }
+}
+
+#[test]
 fn an_old_fatal_error_explains_the_only_missing_node() {
     let whole = "ringwrightd[7]: ring 1.9: members[3]: 1 2 3; joined[2]: 2 3";
     let others = (1..=2).map(|node| {
