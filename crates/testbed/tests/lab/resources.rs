@@ -364,9 +364,24 @@ fn moves_keep_their_constraint_only_if_needed() {
         "cli-ban-ClusterIP-on-n3 is deleted\nClusterIP runs on n3\n"
     );
     // `disable --safe` predicts the effect of a change in the same way.
-    run("resource create web ocf:heartbeat:Dummy --wait=60");
+    run("resource create web ocf:heartbeat:Dummy meta requires=quorum --wait=60");
     run("constraint order ClusterIP then web");
     let disable = [RINGWRIGHT, "resource", "disable", "--safe", "ClusterIP"];
     let refusal = String::from_utf8(lab.exec(1, &disable).stderr).unwrap();
     assert!(refusal.contains("would affect web"), "{refusal}");
+    // A move has failed if its resource ends up on a third node.
+    // The agent can't start on n2, which lacks the directory of its state.
+    for host in [1, 3] {
+        lab.shell(host, "mkdir /run/picky");
+    }
+    run(
+        "resource create picky ocf:heartbeat:Dummy state=/run/picky/on \
+         meta requires=quorum --disabled",
+    );
+    run("constraint location picky prefers n1=50");
+    run("resource enable picky --wait=60");
+    run("resource move picky n3");
+    let output = lab.exec(1, &[RINGWRIGHT, "resource", "move", "picky", "n2"]);
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(error.contains("runs on n1 instead of n2"), "{output:?}");
 }

@@ -28,7 +28,7 @@ pub(super) struct Destination {
     resource: String,
     /// Name of the node
     node: Option<String>,
-    /// How long this applies, after the word `lifetime=`: PT1H, P1D
+    /// How long this applies, after the word `lifetime=`: PT1H, P1D; not for `move`
     #[arg(value_name = "lifetime=DURATION")]
     lifetime: Option<String>,
     /// Only the promoted instances
@@ -74,12 +74,19 @@ impl Destination {
                 it.attrs.get("uname") == Some(node) && it.attrs.get("crmd") == Some("offline")
             })
         });
-        if after == before || after.is_empty() {
+        let has_moved = after != before && !after.is_empty();
+        // A resource that fails to start on its target goes on to any other node.
+        let missed = self.node.as_ref().filter(|it| !after.contains(it));
+        if !has_moved || missed.is_some() {
             self.target
                 .configuration
                 .change(|now| resource::restore_relocations(now, &id, &cib))?;
+            let outcome = match missed.filter(|_| has_moved) {
+                Some(target) => format!("{runs} on {} instead of {target}", after.join(", ")),
+                None => "has not moved".to_owned(),
+            };
             return Err(Failure::new(format!(
-                "{id} has not moved, and its constraint is removed: `ringwright place --why {id}` says why"
+                "{id} {outcome}, and its constraint is removed: `ringwright place --why {id}` says why"
             )));
         }
         let mut out = anstream::stdout().lock();
