@@ -67,7 +67,9 @@ class Daemons(Hosts):
         """Returns the messages that a host's member has got since the last call, each as its sender, connection and number."""
         with open(self.dir(host) / "member.log") as log:
             log.seek(self.offsets[host])
-            lines = [it for it in log if it.endswith("\n")]
+            # One read, as the member may be in the middle of a line. Iterating over the file would
+            # return the two parts of that line as two lines.
+            lines = [it for it in log.read().splitlines(keepends=True) if it.endswith("\n")]
         self.offsets[host] += sum(map(len, lines))
         messages = [tuple(map(int, it.split())) for it in lines]
         self.delivered[host] += messages
