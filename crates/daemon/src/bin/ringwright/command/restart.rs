@@ -44,7 +44,8 @@ impl Restart {
     /// Stops a resource and everything that depends on it, then lets it start again.
     pub(super) fn run(&self) -> Result<(), Failure> {
         let id = &self.resource;
-        let cib = self.configuration.read()?;
+        // The check for maintenance needs the time, as a rule may limit it to certain dates.
+        let cib = self.configuration.read_for_scheduler()?;
         resource::check_exists(&cib, id)?;
         let inside: Vec<String> = resource::inside(&cib, id)
             .into_iter()
@@ -63,9 +64,7 @@ impl Restart {
                 "{id} is not running{there}: see `ringwright status`"
             )));
         }
-        // A rule may limit maintenance to certain dates.
-        let dated = self.configuration.read_for_scheduler()?;
-        if overview(&dated, &Options::default())
+        if overview(&cib, &Options::default())
             .is_ok_and(|shown| is_unmanaged(&shown.resources, &inside))
         {
             return Err(Failure::new(format!(
