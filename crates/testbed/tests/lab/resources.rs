@@ -363,12 +363,23 @@ fn moves_keep_their_constraint_only_if_needed() {
         run("resource move ClusterIP n3"),
         "cli-ban-ClusterIP-on-n3 is deleted\nClusterIP runs on n3\n"
     );
+    assert_eq!(
+        run("resource restart ClusterIP"),
+        "ClusterIP was restarted\n"
+    );
     // `disable --safe` predicts the effect of a change in the same way.
     run("resource create web ocf:heartbeat:Dummy meta requires=quorum --wait=60");
     run("constraint order ClusterIP then web");
-    let disable = [RINGWRIGHT, "resource", "disable", "--safe", "ClusterIP"];
-    let refusal = String::from_utf8(lab.exec(1, &disable).stderr).unwrap();
-    assert!(refusal.contains("would affect web"), "{refusal}");
+    let fails = |line: &str, why: &str| {
+        let words: Vec<&str> = [RINGWRIGHT].into_iter().chain(line.split(' ')).collect();
+        let output = lab.exec(1, &words);
+        let is_reported = String::from_utf8_lossy(&output.stderr).contains(why);
+        assert!(
+            !output.status.success() && is_reported,
+            "{line}: {output:?}"
+        );
+    };
+    fails("resource disable --safe ClusterIP", "would affect web");
     // A move has failed if its resource ends up on a third node.
     // The agent can't start on n2, which lacks the directory of its state.
     for host in [1, 3] {
@@ -376,12 +387,21 @@ fn moves_keep_their_constraint_only_if_needed() {
     }
     run(
         "resource create picky ocf:heartbeat:Dummy state=/run/picky/on \
-         meta requires=quorum --disabled",
+         op monitor interval=1h meta requires=quorum --disabled",
     );
     run("constraint location picky prefers n1=50");
     run("resource enable picky --wait=60");
     run("resource move picky n3");
-    let output = lab.exec(1, &[RINGWRIGHT, "resource", "move", "picky", "n2"]);
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(error.contains("runs on n1 instead of n2"), "{output:?}");
+    fails("resource move picky n2", "went to n1 instead of n2");
+    fails("resource move picky n2", "has not moved");
+    // A restart doesn't wait for a start that has failed everywhere.
+    for host in [1, 3] {
+        lab.shell(host, "rm -r /run/picky");
+    }
+    fails("resource restart picky", "has not started again");
+    run(
+        "resource create slow ocf:heartbeat:Delay startdelay=0 mondelay=0 stopdelay=15 \
+         meta requires=quorum --wait=60",
+    );
+    fails("resource move slow --wait=1", "resource clear slow");
 }

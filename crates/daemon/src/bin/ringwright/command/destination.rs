@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_conf::term::Failure;
 use ringwright_daemon::control::client::Control;
-use ringwright_daemon::control::resources::NodeState;
+use ringwright_daemon::control::resources::{ClusterNode, NodeState};
 use ringwright_scheduler::cib::Cib;
 use ringwright_scheduler::cib::edit::EditResult;
 use ringwright_scheduler::cib::edit::resource::{self, Relocation};
@@ -53,7 +53,13 @@ impl Destination {
         let cluster = self.target.configuration.require_cluster().map_err(|_| {
             Failure::new("`move` needs a running cluster; `ringwright resource move-with-constraint` can change a file")
         })?;
-        self.check_node(cluster)?;
+        // The new constraint replaces that of an earlier move, so even a hopeless attempt could
+        // send the resource to another node.
+        if let Some(node) = self.find_node(cluster)?
+            && let Some(obstacle) = obstacle(&node)
+        {
+            return Err(Failure::new(format!("{} is {obstacle}", node.name)));
+        }
         let cib = self.target.configuration.read()?;
         resource::check_exists(&cib, &id)?;
         let promoted = self.applies_to_promoted(&cib);
@@ -64,7 +70,11 @@ impl Destination {
             )));
         }
         self.apply_edit(None, resource::move_to)?;
-        cluster.wait_idle(limit)?;
+        cluster.wait_idle(limit).map_err(|error| {
+            Failure::new(format!(
+                "{error}\nThe move's constraint stays until `ringwright resource clear {id}`."
+            ))
+        })?;
         let now = self.target.configuration.read()?;
         let mut after = self.current_nodes(&now, promoted);
         // A node that was lost meanwhile has never reported its stop.
@@ -82,7 +92,7 @@ impl Destination {
                 .configuration
                 .change(|now| resource::restore_relocations(now, &id, &cib))?;
             let outcome = match missed.filter(|_| has_moved) {
-                Some(target) => format!("{runs} on {} instead of {target}", after.join(", ")),
+                Some(target) => format!("went to {} instead of {target}", after.join(", ")),
                 None => "has not moved".to_owned(),
             };
             return Err(Failure::new(format!(
@@ -116,25 +126,25 @@ impl Destination {
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
     ) -> Result<(), Failure> {
         if let Ok(cluster) = self.target.configuration.require_cluster() {
-            self.check_node(cluster)?;
+            self.find_node(cluster)?;
         }
         let until = self.expiry()?;
         let description = self.apply_edit(until.as_deref(), edit)?;
         Ok(writeln!(anstream::stdout(), "{description}")?)
     }
 
-    /// Rejects a node that never runs resources.
-    fn check_node(&self, cluster: &Control) -> Result<(), Failure> {
+    /// Returns the named node, if the cluster knows it. Fails if that node never runs resources.
+    fn find_node(&self, cluster: &Control) -> Result<Option<ClusterNode>, Failure> {
         let Some(name) = &self.node else {
-            return Ok(());
+            return Ok(None);
         };
         let state = cluster.resources()?;
-        let node = state.nodes.iter().find(|node| node.name == *name);
-        match node.map(|node| node.state) {
+        let node = state.nodes.into_iter().find(|node| node.name == *name);
+        match node.as_ref().map(|node| node.state) {
             Some(NodeState::VotingOnly | NodeState::Pacemaker) => Err(Failure::new(format!(
                 "{name} only votes: resources run on ringwright nodes"
             ))),
-            _ => Ok(()),
+            _ => Ok(node),
         }
     }
 
@@ -219,6 +229,17 @@ impl Destination {
             writeln!(out, "{id} is deleted")?;
         }
         Ok(())
+    }
+}
+
+/// Returns the state that keeps a node from starting resources now, if any.
+fn obstacle(node: &ClusterNode) -> Option<&'static str> {
+    if node.state != NodeState::Online {
+        Some("offline")
+    } else if node.standby {
+        Some("on standby")
+    } else {
+        node.maintenance.then_some("in maintenance")
     }
 }
 

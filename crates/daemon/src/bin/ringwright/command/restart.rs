@@ -18,7 +18,7 @@ use ringwright_scheduler::cib::{Cib, Resource};
 use ringwright_scheduler::{Options, ResourceOverview, overview};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::configuration::Configuration;
 
@@ -76,11 +76,22 @@ impl Restart {
             let before = cib.clone();
             self.stop(cib).map(|()| before)
         })?;
-        let stopped = self.poll_until(&mut poller, |now| now == 0, &inside);
+        let stopped = self.poll_until(&mut poller, || Ok(self.running_count(&inside)? == 0));
         // Enable it again even after an error.
         self.configuration.change(|cib| self.resume(cib, &before))?;
         stopped?;
-        self.poll_until(&mut poller, |now| now >= runs, &inside)?;
+        let cluster = self.configuration.require_cluster()?;
+        // After a failed start, a resource counts as running until the cluster has stopped it. So
+        // the number of instances only tells the outcome once the cluster is idle.
+        let idle = self.poll_until(&mut poller, || {
+            Ok(cluster.wait_idle(Duration::ZERO).is_ok())
+        });
+        if self.running_count(&inside)? < runs {
+            idle?;
+            return Err(Failure::new(format!(
+                "{id} has stopped{there}, but has not started again: see `ringwright status`"
+            )));
+        }
         Ok(writeln!(anstream::stdout(), "{id} was restarted{there}")?)
     }
 
@@ -116,18 +127,15 @@ impl Restart {
         Ok(possibly_running_count(&state, inside))
     }
 
-    /// Polls until `is_done` accepts the number of running instances. Fails after `--wait` seconds,
-    /// or on a signal.
+    /// Polls until `is_done` returns true. Fails after `--wait` seconds, or on a signal.
     fn poll_until(
         &self,
         poller: &mut Poller,
-        is_done: impl Fn(usize) -> bool,
-        inside: &[String],
+        is_done: impl Fn() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
-        let mut polls = 0_u64;
-        while !is_done(self.running_count(inside)?) {
-            polls += 1;
-            if polls > self.wait * u64::from(POLLS_PER_SECOND) {
+        let began = Instant::now();
+        while !is_done()? {
+            if began.elapsed() >= Duration::from_secs(self.wait) {
                 return Err(Failure::new(format!(
                     "{} has not stopped or started within {} s: see `ringwright status`",
                     self.resource, self.wait
