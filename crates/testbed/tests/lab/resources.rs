@@ -323,12 +323,7 @@ fn moves_keep_their_constraint_only_if_needed() {
     let lab = Lab::up("move", "RRR");
     lab.start_all();
     lab.until_ring(&[1, 2, 3]);
-    let run = |line: &str| {
-        let words: Vec<&str> = line.split(' ').collect();
-        let output = lab.exec(1, &[&[RINGWRIGHT][..], &words].concat());
-        assert!(output.status.success(), "{line}: {output:?}");
-        String::from_utf8_lossy(&output.stdout).into_owned()
-    };
+    let run = |line: &str| succeeds(&lab, line);
     let is_constrained = || run("constraint").contains("cli-prefer-ClusterIP");
     // As in the tutorial, there is no fence device, and `stonith-enabled` keeps its default.
     run(&format!(
@@ -367,9 +362,20 @@ fn moves_keep_their_constraint_only_if_needed() {
         run("resource restart ClusterIP"),
         "ClusterIP was restarted\n"
     );
-    // `disable --safe` predicts the effect of a change in the same way.
-    run("resource create web ocf:heartbeat:Dummy meta requires=quorum --wait=60");
-    run("constraint order ClusterIP then web");
+    commands_report_their_failures(&lab);
+}
+
+/// Runs `ringwright` on host 1, and returns its output.
+fn succeeds(lab: &Lab, line: &str) -> String {
+    let words: Vec<&str> = line.split(' ').collect();
+    let output = lab.exec(1, &[&[RINGWRIGHT][..], &words].concat());
+    assert!(output.status.success(), "{line}: {output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Continues with three nodes and `ClusterIP`.
+fn commands_report_their_failures(lab: &Lab) {
+    let run = |line: &str| succeeds(lab, line);
     let fails = |line: &str, why: &str| {
         let words: Vec<&str> = [RINGWRIGHT].into_iter().chain(line.split(' ')).collect();
         let output = lab.exec(1, &words);
@@ -379,6 +385,9 @@ fn moves_keep_their_constraint_only_if_needed() {
             "{line}: {output:?}"
         );
     };
+    // `disable --safe` predicts the effect of a change as `move` does.
+    run("resource create web ocf:heartbeat:Dummy meta requires=quorum --wait=60");
+    run("constraint order ClusterIP then web");
     fails("resource disable --safe ClusterIP", "would affect web");
     // A move has failed if its resource ends up on a third node.
     // The agent can't start on n2, which lacks the directory of its state.
