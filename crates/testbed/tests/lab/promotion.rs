@@ -5,7 +5,7 @@ use std::process::Output;
 use ringwright_testbed::{Lab, RINGWRIGHT};
 use serde_json::Value;
 
-use crate::resources::{configure_at, place, until};
+use crate::resources::{configure_at, fails, place, succeeds, until};
 
 const AGENT: &str = "class=\"ocf\" provider=\"pacemaker\" type=\"Stateful\"";
 
@@ -60,16 +60,8 @@ fn agent_commands_match_pacemaker() {
 
 /// Continues with `web` on host 1.
 fn commands_without_effect_fail(lab: &Lab) {
-    let run = |words: &str| call(lab, 1, &format!("cd /run; {RINGWRIGHT} {words}"));
-    let succeeds = |words: &str| assert!(run(words).status.success(), "{words}");
-    let fails = |words: &str, why: &str| {
-        let output = run(words);
-        let is_reported = String::from_utf8_lossy(&output.stderr).contains(why);
-        assert!(
-            !output.status.success() && is_reported,
-            "{words}: {output:?}"
-        );
-    };
+    let succeeds = |line: &str| succeeds(lab, line);
+    let fails = |line: &str, why: &str| fails(lab, line, why);
     // As `azure-events` checks that nothing is pending.
     let output = call(lab, 1, "crm_resource --list-operations -N n1");
     let text = String::from_utf8_lossy(&output.stdout);

@@ -3,6 +3,7 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
+use std::process::Output;
 
 use ringwright_testbed::{Lab, RINGWRIGHT, ringwright_stack};
 use serde_json::{Value, json};
@@ -365,26 +366,33 @@ fn moves_keep_their_constraint_only_if_needed() {
     commands_report_their_failures(&lab);
 }
 
-/// Runs `ringwright` on host 1, and returns its output.
-fn succeeds(lab: &Lab, line: &str) -> String {
-    let words: Vec<&str> = line.split(' ').collect();
-    let output = lab.exec(1, &[&[RINGWRIGHT][..], &words].concat());
+/// Runs `ringwright` on host 1, with relative paths in that host's own `/run`.
+fn command(lab: &Lab, line: &str) -> Output {
+    let program = ["env", "--chdir=/run", RINGWRIGHT].into_iter();
+    lab.exec(1, &program.chain(line.split(' ')).collect::<Vec<_>>())
+}
+
+/// Asserts that a [`command`] succeeds, and returns its output.
+pub(crate) fn succeeds(lab: &Lab, line: &str) -> String {
+    let output = command(lab, line);
     assert!(output.status.success(), "{line}: {output:?}");
     String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+/// Asserts that a [`command`] fails with a message that contains `why`.
+pub(crate) fn fails(lab: &Lab, line: &str, why: &str) {
+    let output = command(lab, line);
+    let is_reported = String::from_utf8_lossy(&output.stderr).contains(why);
+    assert!(
+        !output.status.success() && is_reported,
+        "{line}: {output:?}"
+    );
 }
 
 /// Continues with three nodes and `ClusterIP`.
 fn commands_report_their_failures(lab: &Lab) {
     let run = |line: &str| succeeds(lab, line);
-    let fails = |line: &str, why: &str| {
-        let words: Vec<&str> = [RINGWRIGHT].into_iter().chain(line.split(' ')).collect();
-        let output = lab.exec(1, &words);
-        let is_reported = String::from_utf8_lossy(&output.stderr).contains(why);
-        assert!(
-            !output.status.success() && is_reported,
-            "{line}: {output:?}"
-        );
-    };
+    let fails = |line: &str, why: &str| fails(lab, line, why);
     // `disable --safe` predicts the effect of a change as `move` does.
     run("resource create web ocf:heartbeat:Dummy meta requires=quorum --wait=60");
     run("constraint order ClusterIP then web");
@@ -408,9 +416,28 @@ fn commands_report_their_failures(lab: &Lab) {
         lab.shell(host, "rm -r /run/picky");
     }
     fails("resource restart picky", "has not started again");
+    // A move to a node that can't start anything is refused.
+    run("node maintenance n2 --wait=60");
+    fails("resource move ClusterIP n2", "n2 is in maintenance");
+    run("node unmaintenance n2 --wait=60");
+    lab.stop(2, "TERM");
+    lab.until_ring(&[1, 3]);
+    run("status wait 60");
+    fails("resource move ClusterIP n2", "n2 is offline");
+    // Every operation of this agent takes 3 s.
+    for host in [1, 3] {
+        lab.shell(host, "mkdir /run/slow");
+    }
     run(
-        "resource create slow ocf:heartbeat:Delay startdelay=0 mondelay=0 stopdelay=15 \
-         meta requires=quorum --wait=60",
+        "resource create slow ocf:pacemaker:Dummy op_sleep=3 state=/run/slow/on \
+         op monitor interval=1h meta requires=quorum --wait=60",
     );
     fails("resource move slow --wait=1", "resource clear slow");
+    run("resource clear slow --wait=60");
+    // The wait ends during the stop that follows a failed start, while the resource still counts
+    // as running.
+    for host in [1, 3] {
+        lab.shell(host, "rm -r /run/slow");
+    }
+    fails("resource restart slow --wait=5", "see `ringwright status`");
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_conf::term::Failure;
 use ringwright_daemon::control::Request;
+use ringwright_daemon::control::client::Control;
 use ringwright_daemon::control::resources::{Change, Resources};
 use ringwright_scheduler::cib::edit::EditResult;
 use ringwright_scheduler::cib::edit::resource::{self, Relocation};
@@ -32,7 +33,7 @@ pub(super) struct Restart {
     resource: String,
     /// Restart only the instances of a clone on this node
     node: Option<String>,
-    /// How long to wait for the stop, and again for the start, in seconds
+    /// How long to wait for the stop, and again for an idle cluster, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 60)]
     wait: u64,
     // Where the configuration is: in the running cluster, or in a file.
@@ -58,7 +59,8 @@ impl Restart {
         }
         let there = self.node.as_ref().map(|node| format!(" on {node}"));
         let there = there.unwrap_or_default();
-        let runs = self.running_count(&inside)?;
+        let cluster = self.configuration.require_cluster()?;
+        let runs = self.running_count(cluster.resources()?, &inside);
         if runs == 0 {
             return Err(Failure::new(format!(
                 "{id} is not running{there}: see `ringwright status`"
@@ -76,18 +78,15 @@ impl Restart {
             let before = cib.clone();
             self.stop(cib).map(|()| before)
         })?;
-        let stopped = self.poll_until(&mut poller, || Ok(self.running_count(&inside)? == 0));
+        let stopped = self.poll_until(&mut poller, "has not stopped", || {
+            Ok(self.running_count(cluster.resources()?, &inside) == 0)
+        });
         // Enable it again even after an error.
         self.configuration.change(|cib| self.resume(cib, &before))?;
         stopped?;
-        let cluster = self.configuration.require_cluster()?;
         // After a failed start, a resource counts as running until the cluster has stopped it. So
         // the number of instances only tells the outcome once the cluster is idle.
-        let idle = self.poll_until(&mut poller, || {
-            Ok(cluster.wait_idle(Duration::ZERO).is_ok())
-        });
-        if self.running_count(&inside)? < runs {
-            idle?;
+        if self.running_count(self.wait_idle(&mut poller, cluster)?, &inside) < runs {
             return Err(Failure::new(format!(
                 "{id} has stopped{there}, but has not started again: see `ringwright status`"
             )));
@@ -116,28 +115,41 @@ impl Restart {
 
     /// Returns the number of running instances of the resources `inside`, only on the node if one
     /// is named.
-    fn running_count(&self, inside: &[String]) -> Result<usize, Failure> {
-        let mut state = self.configuration.require_cluster()?.resources()?;
+    fn running_count(&self, mut state: Resources, inside: &[String]) -> usize {
         if let Some(node) = &self.node {
             for resource in &mut state.resources {
                 resource.nodes.retain(|it| it == node);
                 resource.maybe.retain(|it| it == node);
             }
         }
-        Ok(possibly_running_count(&state, inside))
+        possibly_running_count(&state, inside)
     }
 
-    /// Polls until `is_done` returns true. Fails after `--wait` seconds, or on a signal.
+    /// Like [`Control::wait_idle`], but a signal ends the wait. Once the [`Poller`] has caught the
+    /// signals, a blocking read would ignore them.
+    fn wait_idle(&self, poller: &mut Poller, cluster: &Control) -> Result<Resources, Failure> {
+        let wait_members = Some(0);
+        let mut idle = cluster.connect(&Request::Resources { wait_members })?;
+        let problem = "is enabled again, but the cluster has not settled";
+        self.poll_until(poller, problem, || {
+            Ok(idle.is_answered_within(Duration::from_secs(1)))
+        })?;
+        idle.answer()?.ok_or_else(|| idle.hung_up())
+    }
+
+    /// Polls until `is_done` returns true. Fails on a signal, or after `--wait` seconds with a
+    /// message in which `problem` follows the resource's id.
     fn poll_until(
         &self,
         poller: &mut Poller,
-        is_done: impl Fn() -> Result<bool, Failure>,
+        problem: &str,
+        mut is_done: impl FnMut() -> Result<bool, Failure>,
     ) -> Result<(), Failure> {
         let began = Instant::now();
         while !is_done()? {
             if began.elapsed() >= Duration::from_secs(self.wait) {
                 return Err(Failure::new(format!(
-                    "{} has not stopped or started within {} s: see `ringwright status`",
+                    "{} {problem} within {} s: see `ringwright status`",
                     self.resource, self.wait
                 )));
             }
