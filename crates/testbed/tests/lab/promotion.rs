@@ -73,7 +73,7 @@ fn commands_without_effect_fail(lab: &Lab) {
     fails("resource restart web n1", "not a clone");
     succeeds("resource move-with-constraint web n2 --wait=20");
     succeeds("node standby n1 --wait=20");
-    fails("resource move web n1", "n1 is on standby");
+    fails("resource move web n1", "can't move to n1");
     succeeds("constraint delete cli-prefer-web");
     succeeds("node unstandby n1");
     succeeds("resource move web n1");

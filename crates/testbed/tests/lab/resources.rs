@@ -364,6 +364,7 @@ fn moves_keep_their_constraint_only_if_needed() {
         "ClusterIP was restarted\n"
     );
     commands_report_their_failures(&lab);
+    commands_wait_for_slow_agents(&lab);
 }
 
 /// Runs `ringwright` on host 1, with relative paths in that host's own `/run`.
@@ -410,20 +411,35 @@ fn commands_report_their_failures(lab: &Lab) {
     run("resource enable picky --wait=60");
     run("resource move picky n3");
     fails("resource move picky n2", "went to n1 instead of n2");
-    fails("resource move picky n2", "has not moved");
+    fails("resource move picky n2", "can't move to n2");
+    // Without a node to go to, the resource isn't even stopped.
+    run("resource ban picky n3");
+    fails("resource move picky", "can't move to another node");
+    run("resource clear picky n3");
+    // The move of a group has failed if a member is lost on the way.
+    run("resource group add both web picky --wait=60");
+    run("constraint location both prefers n1=500");
+    run("status wait 60");
+    lab.shell(3, "rm -r /run/picky");
+    fails("resource move both", "without picky");
+    run("status wait 60");
     // A restart doesn't wait for a start that has failed everywhere.
-    for host in [1, 3] {
-        lab.shell(host, "rm -r /run/picky");
-    }
+    lab.shell(1, "rm -r /run/picky");
     fails("resource restart picky", "has not started again");
+}
+
+/// Continues with three nodes and `ClusterIP`, which isn't on host 2.
+fn commands_wait_for_slow_agents(lab: &Lab) {
+    let run = |line: &str| succeeds(lab, line);
+    let fails = |line: &str, why: &str| fails(lab, line, why);
     // A move to a node that can't start anything is refused.
     run("node maintenance n2 --wait=60");
-    fails("resource move ClusterIP n2", "n2 is in maintenance");
+    fails("resource move ClusterIP n2", "can't move to n2");
     run("node unmaintenance n2 --wait=60");
     lab.stop(2, "TERM");
     lab.until_ring(&[1, 3]);
     run("status wait 60");
-    fails("resource move ClusterIP n2", "n2 is offline");
+    fails("resource move ClusterIP n2", "can't move to n2");
     // Every operation of this agent takes 3 s.
     for host in [1, 3] {
         lab.shell(host, "mkdir /run/slow");

@@ -3,19 +3,21 @@
 //! As in pcs, `move` and `ban` work by adding a location constraint, and `clear` removes such
 //! constraints.
 
+use std::collections::BTreeSet;
 use std::io::Write;
 use std::time::Duration;
 
 use clap::Args;
 use ringwright_conf::term::Failure;
 use ringwright_daemon::control::client::Control;
-use ringwright_daemon::control::resources::{ClusterNode, NodeState};
+use ringwright_daemon::control::resources::NodeState;
 use ringwright_scheduler::cib::Cib;
 use ringwright_scheduler::cib::edit::EditResult;
 use ringwright_scheduler::cib::edit::resource::{self, Relocation};
 use ringwright_scheduler::cib::primitive::base_id;
-use ringwright_scheduler::{Options, Role, Verb, active, place};
+use ringwright_scheduler::{Active, Change, Options, Role, Verb, active, place};
 
+use super::poller::Poller;
 use crate::configuration::Target;
 
 /// Default time limit of a move, in seconds.
@@ -53,54 +55,46 @@ impl Destination {
         let cluster = self.target.configuration.require_cluster().map_err(|_| {
             Failure::new("`move` needs a running cluster; `ringwright resource move-with-constraint` can change a file")
         })?;
-        // The new constraint replaces that of an earlier move, so even a hopeless attempt could
-        // send the resource to another node.
-        if let Some(node) = self.find_node(cluster)?
-            && let Some(obstacle) = obstacle(&node)
-        {
-            return Err(Failure::new(format!("{} is {obstacle}", node.name)));
-        }
+        self.check_node(cluster)?;
         let cib = self.target.configuration.read()?;
         resource::check_exists(&cib, &id)?;
         let promoted = self.applies_to_promoted(&cib);
-        let (before, runs) = (self.current_nodes(&cib, promoted), resource::runs(promoted));
+        let (ran, runs) = (self.instances(&cib, promoted), resource::runs(promoted));
+        let before = nodes(&ran);
         if before.is_empty() {
             return Err(Failure::new(format!(
                 "{id} {runs} nowhere: see `ringwright status`"
             )));
         }
-        self.apply_edit(None, resource::move_to)?;
-        cluster.wait_idle(limit).map_err(|error| {
+        self.check_would_move(&before, promoted)?;
+        let mut poller = Poller::new(limit)?;
+        let add = |cib: &mut Cib| self.edit(cib, None, resource::move_to);
+        self.target.configuration.change(add)?;
+        poller.until_idle(cluster).map_err(|error| {
             Failure::new(format!(
                 "{error}\nThe move's constraint stays until `ringwright resource clear {id}`."
             ))
         })?;
         let now = self.target.configuration.read()?;
-        let mut after = self.current_nodes(&now, promoted);
+        let mut running = self.instances(&now, promoted);
         // A node that was lost meanwhile has never reported its stop.
-        after.retain(|node| {
-            let mut states = now.status.nodes.iter();
-            !states.any(|it| {
-                it.attrs.get("uname") == Some(node) && it.attrs.get("crmd") == Some("offline")
+        running.retain(|instance| {
+            !now.status.nodes.iter().any(|it| {
+                it.attrs.get("uname") == Some(&instance.node)
+                    && it.attrs.get("crmd") == Some("offline")
             })
         });
-        let has_moved = after != before && !after.is_empty();
-        // A resource that fails to start on its target goes on to any other node.
-        let missed = self.node.as_ref().filter(|it| !after.contains(it));
-        if !has_moved || missed.is_some() {
+        if let Some(shortfall) = self.shortfall(&ran, &running) {
             self.target
                 .configuration
                 .change(|now| resource::restore_relocations(now, &id, &cib))?;
-            let outcome = match missed.filter(|_| has_moved) {
-                Some(target) => format!("went to {} instead of {target}", after.join(", ")),
-                None => "has not moved".to_owned(),
-            };
             return Err(Failure::new(format!(
-                "{id} {outcome}, and its constraint is removed: `ringwright place --why {id}` says why"
+                "{id} {shortfall}: see the failed actions in `ringwright status`\n\
+                 Its constraints are as before the move, so it may move again."
             )));
         }
         let mut out = anstream::stdout().lock();
-        let after = after.join(", ");
+        let after = nodes(&running).join(", ");
         write!(out, "{}", describe_lifted_bans(&cib, &now))?;
         // The constraint prefers the target, or else bans the node that the resource has left.
         // Earlier bans from other nodes must stay.
@@ -119,6 +113,50 @@ impl Destination {
         Ok(())
     }
 
+    /// Fails unless the scheduler would take the resource from the nodes `before` to its target.
+    /// Even a hopeless attempt isn't harmless: its ban stops the resource, and its preference
+    /// replaces that of an earlier move.
+    fn check_would_move(&self, before: &[String], promoted: bool) -> Result<(), Failure> {
+        let id = &self.resource;
+        let mut cib = self.target.configuration.read_for_scheduler()?;
+        self.edit(&mut cib, None, resource::move_to)?;
+        let is_wanted = |node: &str| match &self.node {
+            Some(target) => target == node,
+            None => !before.iter().any(|it| it == node),
+        };
+        let would_move = changes(&cib, id)?.iter().any(|it| {
+            let has_role = !promoted || it.next_role.or(it.role) == Some(Role::Promoted);
+            !it.blocked && has_role && it.dest.as_deref().is_some_and(is_wanted)
+        });
+        if would_move {
+            return Ok(());
+        }
+        let target = self.node.as_deref().unwrap_or("another node");
+        Err(Failure::new(format!(
+            "{id} can't move to {target}: `ringwright place --why {id}` says why"
+        )))
+    }
+
+    /// Returns how a move has failed, given the instances before and after it.
+    fn shortfall(&self, ran: &[Active], running: &[Active]) -> Option<String> {
+        let after = nodes(running);
+        if after.is_empty() {
+            return Some("has stopped".to_owned());
+        }
+        if after == nodes(ran) {
+            return Some("has not moved".to_owned());
+        }
+        let there = after.join(", ");
+        // A resource that fails to start on its target goes on to any other node.
+        if let Some(target) = self.node.as_ref().filter(|it| !after.contains(it)) {
+            return Some(format!("went to {there} instead of {target}"));
+        }
+        let is_running = |id: &str| running.iter().any(|it| base_id(&it.resource) == id);
+        let mut members = ran.iter().map(|it| base_id(&it.resource));
+        let lost = members.find(|id| !is_running(id))?;
+        Some(format!("went to {there} without {lost}"))
+    }
+
     /// Adds the constraint that `edit` makes. It remains until it is cleared, or until its lifetime
     /// ends.
     pub(super) fn add_constraint(
@@ -126,69 +164,63 @@ impl Destination {
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
     ) -> Result<(), Failure> {
         if let Ok(cluster) = self.target.configuration.require_cluster() {
-            self.find_node(cluster)?;
+            self.check_node(cluster)?;
         }
         let until = self.expiry()?;
-        let description = self.apply_edit(until.as_deref(), edit)?;
+        let add = |cib: &mut Cib| self.edit(cib, until.as_deref(), edit);
+        let description = self.target.change(add)?;
         Ok(writeln!(anstream::stdout(), "{description}")?)
     }
 
-    /// Returns the named node, if the cluster knows it. Fails if that node never runs resources.
-    fn find_node(&self, cluster: &Control) -> Result<Option<ClusterNode>, Failure> {
+    /// Fails if the named node never runs resources.
+    fn check_node(&self, cluster: &Control) -> Result<(), Failure> {
         let Some(name) = &self.node else {
-            return Ok(None);
+            return Ok(());
         };
         let state = cluster.resources()?;
-        let node = state.nodes.into_iter().find(|node| node.name == *name);
-        match node.as_ref().map(|node| node.state) {
+        let node = state.nodes.iter().find(|node| node.name == *name);
+        match node.map(|node| node.state) {
             Some(NodeState::VotingOnly | NodeState::Pacemaker) => Err(Failure::new(format!(
                 "{name} only votes: resources run on ringwright nodes"
             ))),
-            _ => Ok(node),
+            _ => Ok(()),
         }
     }
 
     /// Returns true if the command is about the resource's promoted instances. As in pcs, that is
     /// so with `--promoted`, and also whenever the resource has a promoted instance.
     fn applies_to_promoted(&self, cib: &Cib) -> bool {
-        self.promoted || !self.current_nodes(cib, true).is_empty()
+        self.promoted || !self.instances(cib, true).is_empty()
     }
 
-    /// Returns the nodes on which the resource or its members run, or with `promoted` only those
-    /// with a promoted instance.
-    fn current_nodes(&self, cib: &Cib, promoted: bool) -> Vec<String> {
-        let found = active(cib, &Options::default()).unwrap_or_default();
-        let mut current_nodes: Vec<String> = found
-            .iter()
-            .filter(|active| is_inside(cib, &self.resource, &active.resource))
-            .filter(|active| !promoted || active.role == Role::Promoted)
-            .map(|active| active.node.to_string())
-            .collect();
-        current_nodes.sort();
-        current_nodes.dedup();
-        current_nodes
+    /// Returns the running instances of the resource or its members, or with `promoted` only the
+    /// promoted ones.
+    fn instances(&self, cib: &Cib, promoted: bool) -> Vec<Active> {
+        let mut found = active(cib, &Options::default()).unwrap_or_default();
+        found.retain(|it| is_inside(cib, &self.resource, &it.resource));
+        found.retain(|it| !promoted || it.role == Role::Promoted);
+        found
     }
 
-    /// Applies `edit` to the configuration, and returns its description of the new constraint. The
+    /// Applies `edit` to a configuration, and returns its description of the new constraint. The
     /// constraint expires at `until`.
-    fn apply_edit(
+    fn edit(
         &self,
+        cib: &mut Cib,
         until: Option<&str>,
         edit: fn(&mut Cib, &Relocation<'_>) -> EditResult<String>,
-    ) -> Result<String, Failure> {
-        self.target.change(|cib| {
-            let current_nodes = self.current_nodes(cib, self.applies_to_promoted(cib));
-            let relocation = Relocation {
-                resource: &self.resource,
-                node: self.node.as_deref(),
-                promoted: self.promoted,
-                current_nodes: &current_nodes,
-                until,
-            };
-            let before = cib.clone();
-            let description = edit(cib, &relocation)?;
-            Ok(describe_lifted_bans(&before, cib) + &description)
-        })
+    ) -> EditResult<String> {
+        let current_nodes = nodes(&self.instances(cib, self.applies_to_promoted(cib)));
+        let relocation = Relocation {
+            resource: &self.resource,
+            node: self.node.as_deref(),
+            promoted: self.promoted,
+            current_nodes: &current_nodes,
+            until,
+        };
+        let before = cib.clone();
+        let description = edit(cib, &relocation)?;
+        Ok(describe_lifted_bans(&before, cib) + &description)
     }
 
     /// Parses `lifetime=DURATION`, and returns the time at which the constraint expires. If no node
@@ -232,15 +264,18 @@ impl Destination {
     }
 }
 
-/// Returns the state that keeps a node from starting resources now, if any.
-fn obstacle(node: &ClusterNode) -> Option<&'static str> {
-    if node.state != NodeState::Online {
-        Some("offline")
-    } else if node.standby {
-        Some("on standby")
-    } else {
-        node.maintenance.then_some("in maintenance")
-    }
+/// Returns the sorted nodes of these instances.
+fn nodes(instances: &[Active]) -> Vec<String> {
+    let nodes: BTreeSet<String> = instances.iter().map(|it| it.node.to_string()).collect();
+    nodes.into_iter().collect()
+}
+
+/// Returns the changes that the scheduler plans for the resource `id` and its members.
+fn changes(cib: &Cib, id: &str) -> Result<Vec<Change>, Failure> {
+    let placed = place(cib, &Options::default()).map_err(Failure::new)?;
+    let mut changes = placed.changes;
+    changes.retain(|it| is_inside(cib, id, &it.resource));
+    Ok(changes)
 }
 
 /// Formats a time in UTC like Pacemaker's tools do in constraints that expire.
@@ -268,9 +303,6 @@ fn describe_lifted_bans(before: &Cib, after: &Cib) -> String {
 /// Returns true if a resource would stay in place without its `move` or `ban` that names `node`.
 fn stays_without_constraint(mut cib: Cib, id: &str, node: &str) -> Result<bool, Failure> {
     resource::clear(&mut cib, id, Some(node))?;
-    let placed =
-        place(&cib, &Options::default()).map_err(|error| Failure::new(error.to_string()))?;
     let leaves = |verb| matches!(verb, Verb::Move | Verb::Migrate | Verb::Stop | Verb::Demote);
-    let mut changes = placed.changes.iter();
-    Ok(!changes.any(|it| leaves(it.verb) && is_inside(&cib, id, &it.resource)))
+    Ok(!changes(&cib, id)?.iter().any(|it| leaves(it.verb)))
 }

@@ -28,6 +28,7 @@ mod metrics;
 mod node;
 pub(crate) mod pcs_order;
 mod place;
+mod poller;
 mod property;
 mod quorum;
 mod reload;

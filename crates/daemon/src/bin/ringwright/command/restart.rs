@@ -10,21 +10,15 @@ use std::time::Duration;
 use clap::Args;
 use ringwright_conf::term::Failure;
 use ringwright_daemon::control::Request;
-use ringwright_daemon::control::client::Control;
 use ringwright_daemon::control::resources::{Change, Resources};
-use ringwright_scheduler::cib::edit::EditResult;
 use ringwright_scheduler::cib::edit::resource::{self, Relocation};
+use ringwright_scheduler::cib::edit::{EditError, EditResult};
 use ringwright_scheduler::cib::primitive::{base_id, primitives};
 use ringwright_scheduler::cib::{Cib, Resource};
 use ringwright_scheduler::{Options, ResourceOverview, overview};
-use tokio::runtime::{Builder, Runtime};
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::time::{Instant, sleep};
 
+use super::poller::Poller;
 use crate::configuration::Configuration;
-
-/// Number of status queries per second.
-const POLLS_PER_SECOND: u32 = 5;
 
 /// A resource to restart.
 #[derive(Debug, Args)]
@@ -73,37 +67,41 @@ impl Restart {
                 "{id} is unmanaged or in maintenance, so the cluster won't stop it"
             )));
         }
-        let mut poller = Poller::new()?;
-        let before = self.configuration.change(|cib| {
-            let before = cib.clone();
-            self.stop(cib).map(|()| before)
-        })?;
-        let stopped = self.poll_until(&mut poller, "has not stopped", || {
+        let mut poller = Poller::new(Duration::from_secs(self.wait))?;
+        let node = self.node.as_deref();
+        let before = self.configuration.change(|cib| stop(cib, id, node))?;
+        let stopped = poller.until(&format!("{id} has not stopped"), || {
             Ok(self.running_count(cluster.resources()?, &inside) == 0)
         });
         // Enable it again even after an error.
-        self.configuration.change(|cib| self.resume(cib, &before))?;
-        stopped?;
+        let resumed = self.configuration.change(|cib| self.resume(cib, &before));
+        resumed.map_err(|error| {
+            let remedy = match node {
+                Some(node) => format!("clear {id} {node}"),
+                None => format!("enable {id}"),
+            };
+            Failure::new(format!(
+                "{error}\n{id} may stay stopped{there} until `ringwright resource {remedy}`."
+            ))
+        })?;
         // After a failed start, a resource counts as running until the cluster has stopped it. So
         // the number of instances only tells the outcome once the cluster is idle.
-        if self.running_count(self.wait_idle(&mut poller, cluster)?, &inside) < runs {
+        let idle = stopped.and_then(|()| poller.until_idle(cluster));
+        let idle = idle.map_err(|error| {
+            Failure::new(format!(
+                "{error}\n{id} is enabled again, and the cluster may still stop and start it."
+            ))
+        })?;
+        let now = self.running_count(idle, &inside);
+        if now < runs {
             return Err(Failure::new(format!(
-                "{id} has stopped{there}, but has not started again: see `ringwright status`"
+                "{id} has not started again{there} ({now} of {runs} run): see `ringwright status`"
             )));
         }
         Ok(writeln!(anstream::stdout(), "{id} was restarted{there}")?)
     }
 
-    /// Disables the resource, or bans it from the node.
-    fn stop(&self, cib: &mut Cib) -> EditResult {
-        if self.node.is_none() {
-            return resource::set_disabled(cib, &self.resource, true);
-        }
-        let relocation = Relocation::new(&self.resource, self.node.as_deref());
-        resource::ban(cib, &relocation).map(drop)
-    }
-
-    /// Undoes [`Restart::stop`].
+    /// Undoes [`stop`].
     fn resume(&self, cib: &mut Cib, before: &Cib) -> EditResult {
         let id = &self.resource;
         if self.node.is_some() {
@@ -124,39 +122,24 @@ impl Restart {
         }
         possibly_running_count(&state, inside)
     }
+}
 
-    /// Like [`Control::wait_idle`], but a signal ends the wait. Once the [`Poller`] has caught the
-    /// signals, a blocking read would ignore them.
-    fn wait_idle(&self, poller: &mut Poller, cluster: &Control) -> Result<Resources, Failure> {
-        let wait_members = Some(0);
-        let mut idle = cluster.connect(&Request::Resources { wait_members })?;
-        let problem = "is enabled again, but the cluster has not settled";
-        self.poll_until(poller, problem, || {
-            Ok(idle.is_answered_within(Duration::from_secs(1)))
-        })?;
-        idle.answer()?.ok_or_else(|| idle.hung_up())
+/// Disables the resource, or bans it from the node. Returns the earlier configuration.
+fn stop(cib: &mut Cib, id: &str, node: Option<&str>) -> EditResult<Cib> {
+    let before = cib.clone();
+    if node.is_none() {
+        resource::set_disabled(cib, id, true)?;
+    } else {
+        resource::ban(cib, &Relocation::new(id, node))?;
     }
-
-    /// Polls until `is_done` returns true. Fails on a signal, or after `--wait` seconds with a
-    /// message in which `problem` follows the resource's id.
-    fn poll_until(
-        &self,
-        poller: &mut Poller,
-        problem: &str,
-        mut is_done: impl FnMut() -> Result<bool, Failure>,
-    ) -> Result<(), Failure> {
-        let began = Instant::now();
-        while !is_done()? {
-            if began.elapsed() >= Duration::from_secs(self.wait) {
-                return Err(Failure::new(format!(
-                    "{} {problem} within {} s: see `ringwright status`",
-                    self.resource, self.wait
-                )));
-            }
-            poller.wait_for_next_query()?;
-        }
-        Ok(())
+    // If nothing is new, `resume` might make the temporary state of another restart permanent.
+    let is_old = |constraint| before.constraints.contains(constraint);
+    if cib.resources == before.resources && cib.constraints.iter().all(is_old) {
+        return Err(EditError::new(format!(
+            "{id} is already disabled or banned, perhaps by another restart"
+        )));
     }
+    Ok(before)
 }
 
 /// Returns the number of instances of these resources that run or may run.
@@ -179,55 +162,6 @@ fn is_unmanaged(shown: &[ResourceOverview], ids: &[String]) -> bool {
         (it.unmanaged || it.maintenance) && ids.iter().any(|one| one == id)
             || is_unmanaged(&it.children, ids)
     })
-}
-
-/// Sleeps between status queries. It turns a signal into an error, so that the caller can enable
-/// the resource again before it exits.
-struct Poller {
-    /// Runs the timer and the signal handlers.
-    runtime: Runtime,
-    /// SIGINT.
-    interrupt: Signal,
-    /// SIGTERM.
-    terminate: Signal,
-    /// SIGHUP.
-    hangup: Signal,
-}
-
-impl Poller {
-    fn new() -> Result<Self, Failure> {
-        let runtime = Builder::new_current_thread().enable_all().build()?;
-        // Signal handlers need a runtime context.
-        let guard = runtime.enter();
-        let interrupt = signal(SignalKind::interrupt())?;
-        let terminate = signal(SignalKind::terminate())?;
-        let hangup = signal(SignalKind::hangup())?;
-        drop(guard);
-        Ok(Self {
-            runtime,
-            interrupt,
-            terminate,
-            hangup,
-        })
-    }
-
-    /// Sleeps until the next query. Fails if a signal arrives.
-    fn wait_for_next_query(&mut self) -> Result<(), Failure> {
-        let pause = Duration::from_secs(1) / POLLS_PER_SECOND;
-        let has_elapsed = self.runtime.block_on(async {
-            tokio::select! {
-                () = sleep(pause) => true,
-                _ = self.interrupt.recv() => false,
-                _ = self.terminate.recv() => false,
-                _ = self.hangup.recv() => false,
-            }
-        });
-        if has_elapsed {
-            Ok(())
-        } else {
-            Err(Failure::new("interrupted"))
-        }
-    }
 }
 
 /// Failures to show.
@@ -368,6 +302,18 @@ mod tests {
     use ringwright_scheduler::cib::{Clone, Group, Primitive};
 
     use super::*;
+
+    #[test]
+    fn a_restart_is_refused_while_another_stops_the_same_instances() {
+        let web = Primitive::new("web", "ocf:pacemaker:Dummy");
+        let cib = Cib::builder().node("n1").node("n2");
+        let mut cib = cib.resource(Clone::new("webs", web)).build().unwrap();
+        for is_first in [true, false] {
+            for node in [Some("n1"), Some("n2"), None] {
+                assert_eq!(stop(&mut cib, "webs", node).is_ok(), is_first, "{node:?}");
+            }
+        }
+    }
 
     #[test]
     fn a_cleanup_reaches_the_whole_group_unless_it_is_strict() {
