@@ -33,6 +33,12 @@ pub struct Connection {
 }
 
 impl Control {
+    /// The request of [`Control::wait_idle`]. It accepts any number of members, because nodes may
+    /// be fenced or may join during the wait.
+    pub const WAIT_IDLE: Request = Request::Resources {
+        wait_members: Some(0),
+    };
+
     /// Uses the daemon with this control socket.
     pub fn at(path: PathBuf) -> Self {
         Self { path }
@@ -63,12 +69,7 @@ impl Control {
     /// Returns the cluster's resources once its members agree and nothing is in progress. Fails if
     /// that takes longer than `limit`.
     pub fn wait_idle(&self, limit: Duration) -> Result<Resources, Failure> {
-        // Accept any number of members, because nodes may be fenced or may join during the wait.
-        let wait_members = Some(0);
-        self.ask_within(
-            &Request::Resources { wait_members },
-            limit.max(Duration::from_secs(1)),
-        )
+        self.ask_within(&Self::WAIT_IDLE, limit.max(Duration::from_secs(1)))
     }
 
     /// Returns the cluster's name, if its corosync.conf has one.

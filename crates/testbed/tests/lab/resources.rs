@@ -448,12 +448,17 @@ fn commands_wait_for_slow_agents(lab: &Lab) {
         "resource create slow ocf:pacemaker:Dummy op_sleep=3 state=/run/slow/on \
          op monitor interval=1h meta requires=quorum --wait=60",
     );
-    fails("resource move slow --wait=1", "resource clear slow");
-    run("resource clear slow --wait=60");
     // The wait ends during the stop that follows a failed start, while the resource still counts
     // as running.
     for host in [1, 3] {
         lab.shell(host, "rm -r /run/slow");
     }
     fails("resource restart slow --wait=5", "see `ringwright status`");
+    // The probes of this resource keep the cluster busy for the rest of the test.
+    run("resource create stuck ocf:pacemaker:Dummy op_sleep=600 \
+         op monitor interval=1h timeout=10m meta requires=quorum");
+    fails(
+        "resource move ClusterIP --wait=1",
+        "resource clear ClusterIP",
+    );
 }

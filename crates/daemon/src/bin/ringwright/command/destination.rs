@@ -84,7 +84,7 @@ impl Destination {
                     && it.attrs.get("crmd") == Some("offline")
             })
         });
-        if let Some(shortfall) = self.shortfall(&ran, &running) {
+        if let Some(shortfall) = shortfall(&ran, &running, self.node.as_deref()) {
             self.target
                 .configuration
                 .change(|now| resource::restore_relocations(now, &id, &cib))?;
@@ -135,26 +135,6 @@ impl Destination {
         Err(Failure::new(format!(
             "{id} can't move to {target}: `ringwright place --why {id}` says why"
         )))
-    }
-
-    /// Returns how a move has failed, given the instances before and after it.
-    fn shortfall(&self, ran: &[Active], running: &[Active]) -> Option<String> {
-        let after = nodes(running);
-        if after.is_empty() {
-            return Some("has stopped".to_owned());
-        }
-        if after == nodes(ran) {
-            return Some("has not moved".to_owned());
-        }
-        let there = after.join(", ");
-        // A resource that fails to start on its target goes on to any other node.
-        if let Some(target) = self.node.as_ref().filter(|it| !after.contains(it)) {
-            return Some(format!("went to {there} instead of {target}"));
-        }
-        let is_running = |id: &str| running.iter().any(|it| base_id(&it.resource) == id);
-        let mut members = ran.iter().map(|it| base_id(&it.resource));
-        let lost = members.find(|id| !is_running(id))?;
-        Some(format!("went to {there} without {lost}"))
     }
 
     /// Adds the constraint that `edit` makes. It remains until it is cleared, or until its lifetime
@@ -264,6 +244,26 @@ impl Destination {
     }
 }
 
+/// Returns how a move has failed, given the instances before and after it.
+fn shortfall(ran: &[Active], running: &[Active], target: Option<&str>) -> Option<String> {
+    let after = nodes(running);
+    if after.is_empty() {
+        return Some("has stopped".to_owned());
+    }
+    if after == nodes(ran) {
+        return Some("has not moved".to_owned());
+    }
+    let there = after.join(", ");
+    // A resource that fails to start on its target goes on to any other node.
+    if let Some(target) = target.filter(|it| !after.iter().any(|node| node == it)) {
+        return Some(format!("went to {there} instead of {target}"));
+    }
+    let is_running = |id: &str| running.iter().any(|it| base_id(&it.resource) == id);
+    let mut members = ran.iter().map(|it| base_id(&it.resource));
+    let lost = members.find(|id| !is_running(id))?;
+    Some(format!("went to {there} without {lost}"))
+}
+
 /// Returns the sorted nodes of these instances.
 fn nodes(instances: &[Active]) -> Vec<String> {
     let nodes: BTreeSet<String> = instances.iter().map(|it| it.node.to_string()).collect();
@@ -305,4 +305,33 @@ fn stays_without_constraint(mut cib: Cib, id: &str, node: &str) -> Result<bool, 
     resource::clear(&mut cib, id, Some(node))?;
     let leaves = |verb| matches!(verb, Verb::Move | Verb::Migrate | Verb::Stop | Verb::Demote);
     Ok(!changes(&cib, id)?.iter().any(|it| leaves(it.verb)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_move_succeeds_only_if_every_member_reaches_the_target() {
+        let on = |node: &str, members: &[&str]| -> Vec<Active> {
+            let instance = |&id: &&str| Active {
+                resource: id.into(),
+                instance: None,
+                role: Role::Started,
+                node: node.into(),
+            };
+            members.iter().map(instance).collect()
+        };
+        let group = ["ip", "web"];
+        for (running, expected) in [
+            (Vec::new(), Some("has stopped")),
+            (on("n1", &group), Some("has not moved")),
+            (on("n3", &group), Some("went to n3 instead of n2")),
+            (on("n2", &["ip"]), Some("went to n2 without web")),
+            (on("n2", &group), None),
+        ] {
+            let found = shortfall(&on("n1", &group), &running, Some("n2"));
+            assert_eq!(found.as_deref(), expected);
+        }
+    }
 }

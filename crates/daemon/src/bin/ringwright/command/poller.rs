@@ -4,7 +4,6 @@
 use std::time::Duration;
 
 use ringwright_conf::term::Failure;
-use ringwright_daemon::control::Request;
 use ringwright_daemon::control::client::Control;
 use ringwright_daemon::control::resources::Resources;
 use tokio::runtime::{Builder, Runtime};
@@ -67,8 +66,7 @@ impl Poller {
 
     /// Like [`Control::wait_idle`], whose blocking read would ignore the caught signals.
     pub(super) fn until_idle(&mut self, cluster: &Control) -> Result<Resources, Failure> {
-        let wait_members = Some(0);
-        let mut idle = cluster.connect(&Request::Resources { wait_members })?;
+        let mut idle = cluster.connect(&Control::WAIT_IDLE)?;
         self.until("the cluster has not settled", || {
             Ok(idle.is_answered_within(Duration::from_secs(1)))
         })?;
