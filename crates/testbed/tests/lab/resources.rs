@@ -457,8 +457,15 @@ fn commands_wait_for_slow_agents(lab: &Lab) {
     // The probes of this resource keep the cluster busy for the rest of the test.
     run("resource create stuck ocf:pacemaker:Dummy op_sleep=600 \
          op monitor interval=1h timeout=10m meta requires=quorum");
+    let holder = holders(lab)[0];
+    let other = if holder == 1 { 3 } else { 1 };
+    run(&format!("resource ban ClusterIP n{other}"));
+    // The advice names the node, so that it spares earlier bans.
+    let clear = format!("resource clear ClusterIP n{other}`");
+    let lifted = format!("cli-ban-ClusterIP-on-n{other} is deleted");
     fails(
-        "resource move ClusterIP --wait=1",
-        "resource clear ClusterIP",
+        &format!("resource move ClusterIP n{other} --wait=1"),
+        &format!("{lifted}\nThe move's constraint stays until `ringwright {clear}"),
     );
+    assert!(run("status").contains(&clear));
 }

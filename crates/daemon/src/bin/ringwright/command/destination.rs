@@ -68,11 +68,17 @@ impl Destination {
         }
         self.check_would_move(&before, promoted)?;
         let mut poller = Poller::new(limit)?;
-        let add = |cib: &mut Cib| self.edit(cib, None, resource::move_to);
-        self.target.configuration.change(add)?;
+        let lifted = self.target.configuration.change(|now| {
+            self.edit(now, None, resource::move_to)?;
+            Ok(describe_lifted_bans(&cib, now))
+        })?;
+        // The constraint prefers the target, or else bans the node that the resource has left.
+        // Earlier bans from other nodes must stay.
+        let node = self.node.as_ref().unwrap_or(&before[0]);
         poller.until_idle(cluster).map_err(|error| {
             Failure::new(format!(
-                "{error}\nThe move's constraint stays until `ringwright resource clear {id}`."
+                "{error}\n{lifted}\
+                 The move's constraint stays until `ringwright resource clear {id} {node}`."
             ))
         })?;
         let now = self.target.configuration.read()?;
@@ -90,15 +96,13 @@ impl Destination {
                 .change(|now| resource::restore_relocations(now, &id, &cib))?;
             return Err(Failure::new(format!(
                 "{id} {shortfall}: see the failed actions in `ringwright status`\n\
-                 Its constraints are as before the move, so it may move again."
+                 The attempt may have stopped or restarted it.\n\
+                 Its constraints are as before the move, so the cluster may place it anew."
             )));
         }
         let mut out = anstream::stdout().lock();
         let after = nodes(&running).join(", ");
-        write!(out, "{}", describe_lifted_bans(&cib, &now))?;
-        // The constraint prefers the target, or else bans the node that the resource has left.
-        // Earlier bans from other nodes must stay.
-        let node = self.node.as_ref().unwrap_or(&before[0]);
+        write!(out, "{lifted}")?;
         if stays_without_constraint(self.target.configuration.read_for_scheduler()?, &id, node)? {
             self.target
                 .configuration

@@ -89,7 +89,7 @@ impl Restart {
         let idle = stopped.and_then(|()| poller.until_idle(cluster));
         let idle = idle.map_err(|error| {
             Failure::new(format!(
-                "{error}\n{id} is enabled again, and the cluster may still stop and start it."
+                "{error}\n{id} may run again, but the cluster may still stop and start it."
             ))
         })?;
         let now = self.running_count(idle, &inside);

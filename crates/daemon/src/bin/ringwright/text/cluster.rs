@@ -151,10 +151,13 @@ fn leftover_constraints(cib: &ringwright_scheduler::cib::Cib) -> String {
         if text.is_empty() {
             let _ = writeln!(text, "\n{TITLE}Left behind by `move` and `ban`:{TITLE:#}\n");
         }
+        // Without the node, the command would also remove the resource's other bans.
+        let only = attrs.get("node").map(|node| format!(" {node}"));
+        let only = only.unwrap_or_default();
         let node = attrs.get("node").unwrap_or("some nodes");
         let _ = writeln!(
             text,
-            " {resource} {what} {node} ({id}): `ringwright resource clear {resource}`"
+            " {resource} {what} {node} ({id}): `ringwright resource clear {resource}{only}`"
         );
     }
     text

@@ -305,7 +305,7 @@ impl Explainer<'_> {
         Some(match &first.cause {
             Cause::Location(constraint) if constraint.starts_with("cli-") => (
                 format!("excluded by {constraint}"),
-                Some(format!("resource clear {id}")),
+                Some(format!("resource clear {id} {name}")),
             ),
             Cause::Location(constraint) => (
                 format!("excluded by {constraint}"),
@@ -474,7 +474,7 @@ mod tests {
         let bans = ban(1, "cli-ban-ip-on-n1") + &ban(2, "mine") + &ban(3, "mine3");
         assert_eq!(
             why(&cib("", "", &bans, &[]), &snapshot()),
-            "n1 excluded by cli-ban-ip-on-n1: `ringwright resource clear ip`; \
+            "n1 excluded by cli-ban-ip-on-n1: `ringwright resource clear ip n1`; \
              n2 excluded by mine: `ringwright constraint delete mine`; \
              n3 excluded by mine3: `ringwright constraint delete mine3`"
         );
