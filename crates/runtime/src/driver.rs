@@ -61,7 +61,7 @@ pub(crate) struct Driver<T: Transport> {
     /// The parts of the node; `None` once the node has started.
     setup: Option<Setup>,
     /// The sans-IO node; `None` until the first socket is bound.
-    node: Option<Node>,
+    node: Option<Box<Node>>,
     /// Has the node while the loop waits; `None` unless a simulation inspects the node.
     node_slot: Option<crate::host::NodeSlot>,
     /// The settings from which sockets are created.
@@ -275,7 +275,7 @@ impl<T: Transport> Driver<T> {
     }
 
     fn deadline(&self) -> Option<time::Instant> {
-        let node = self.node.as_ref().and_then(Node::poll_timeout);
+        let node = self.node.as_deref().and_then(Node::poll_timeout);
         let node = node.map(|at| self.clock.at(at));
         [node, self.bind_at].into_iter().flatten().min()
     }
@@ -307,7 +307,7 @@ impl<T: Transport> Driver<T> {
             Wakeup::PeersStored => {
                 let node = self
                     .node
-                    .as_mut()
+                    .as_deref_mut()
                     .expect("the node has asked for the write");
                 node.handle_input(self.clock.now(), ringwright_node::Input::Stored)
                     .expect("each write is answered once");
@@ -348,7 +348,7 @@ impl<T: Transport> Driver<T> {
         if let Some(socket) = self.socket.take() {
             self.counters += socket.counters();
         }
-        if let Some((sockets, node)) = self.link_sockets.take().zip(self.node.as_mut()) {
+        if let Some((sockets, node)) = self.link_sockets.take().zip(self.node.as_deref_mut()) {
             self.counters += sockets.counters();
             sockets.close(node, self.clock);
         }
@@ -399,7 +399,7 @@ impl<T: Transport> Driver<T> {
             if let Some(journal) = &mut self.journal {
                 journal.start(now, &setup);
             }
-            self.node = Some(setup.start(now).map_err(Ended::Config)?);
+            self.node = Some(Box::new(setup.start(now).map_err(Ended::Config)?));
         }
         Ok(())
     }
@@ -429,14 +429,14 @@ impl<T: Transport> Driver<T> {
     }
 
     async fn handle_timeout(&mut self) -> Result<(), Ended> {
-        let due = self.node.as_ref().and_then(Node::poll_timeout);
+        let due = self.node.as_deref().and_then(Node::poll_timeout);
         if due.is_none_or(|at| at > self.clock.now()) {
             return Ok(());
         }
         self.read_after_pause().await?;
         let (now, node) = (
             self.clock.now(),
-            self.node.as_mut().expect("it has a timer"),
+            self.node.as_deref_mut().expect("it has a timer"),
         );
         // While knet has unread datagrams, the pongs that its timers wait for may be among them.
         // Firing those timers now would take working links down.
@@ -456,7 +456,7 @@ impl<T: Transport> Driver<T> {
     }
 
     async fn handle_program_inputs(&mut self) -> Result<(), Ended> {
-        while let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut())
+        while let Some((program, node)) = self.program.as_mut().zip(self.node.as_deref_mut())
             && program.pass_input(self.clock, node)
         {
             self.handle_outputs().await?;
@@ -477,13 +477,13 @@ impl<T: Transport> Driver<T> {
     }
 
     fn feed_at(&mut self, now: Instant, input: impl Into<Request>) -> Option<Result<(), Rejected>> {
-        Some(self.node.as_mut()?.handle_request(now, input))
+        Some(self.node.as_deref_mut()?.handle_request(now, input))
     }
 
     /// Passes the node's new requests to the journal. This precedes any other record, because the
     /// times in a journal never go back.
     fn record_requests(&mut self) {
-        for (at, request) in self.node.iter_mut().flat_map(Node::take_recorded) {
+        for (at, request) in self.node.iter_mut().flat_map(|node| node.take_recorded()) {
             if let Some(journal) = &mut self.journal {
                 journal.input(at, &request);
             }
@@ -507,7 +507,7 @@ impl<T: Transport> Driver<T> {
         }
         let counters = self.counters();
         if let Some(journal) = &mut self.journal {
-            journal.end_turn(self.node.as_ref().map(Node::stack), counters);
+            journal.end_turn(self.node.as_deref().map(Node::stack), counters);
             if journal.is_dead() {
                 self.journal = None;
             }

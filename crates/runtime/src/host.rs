@@ -82,8 +82,9 @@ pub trait SimulatedMachine: Any + Debug + Send + Sync {
 }
 
 /// The place in which an event loop leaves its node while it waits. A simulation can look at the
-/// node there without running the loop, which may even be paused.
-pub type NodeSlot = Arc<std::sync::Mutex<Option<ringwright_node::Node>>>;
+/// node there without running the loop, which may even be paused. The node is boxed because it is
+/// large, and changes hands in every tick of a simulation.
+pub type NodeSlot = Arc<std::sync::Mutex<Option<Box<ringwright_node::Node>>>>;
 
 /// A simulated socket, which is closed when dropped.
 pub trait Endpoint: Debug + Send + Sync {

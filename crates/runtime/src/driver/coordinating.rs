@@ -12,7 +12,7 @@ impl<T: Transport> Driver<T> {
     pub(super) fn coordination(&mut self) -> Option<(&mut Box<dyn CoordinationRunner>, &Stack)> {
         self.coordination
             .as_mut()
-            .zip(self.node.as_ref().map(Node::stack))
+            .zip(self.node.as_deref().map(Node::stack))
     }
 
     /// Feeds the node all waiting inputs for replicas, leaders and shards, and carries out all of

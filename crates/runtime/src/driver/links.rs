@@ -16,7 +16,7 @@ const LATE: Duration = Duration::from_millis(5);
 impl<T: Transport> Driver<T> {
     /// Returns the sockets of knet and the node, while there are both.
     pub(super) fn links(&mut self) -> Option<(&mut LinkSockets, &mut Node)> {
-        self.link_sockets.as_mut().zip(self.node.as_mut())
+        self.link_sockets.as_mut().zip(self.node.as_deref_mut())
     }
 
     /// Opens the sockets, and creates the links or tells them about their new sockets.
@@ -50,7 +50,7 @@ impl<T: Transport> Driver<T> {
             node.reconfigure_links(self.clock.now(), knet.links.clone());
         }
         if let Some(sockets) = self.link_sockets.as_mut().or(self.first_sockets.as_mut()) {
-            sockets.reconfigure(knet, self.node.as_mut(), self.clock);
+            sockets.reconfigure(knet, self.node.as_deref_mut(), self.clock);
         }
     }
 

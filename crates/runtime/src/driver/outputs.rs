@@ -69,7 +69,9 @@ impl<T: Transport> Driver<T> {
                     if let Output::Event(event) = &output {
                         self.on_promised_event(event);
                     }
-                    if let Some((program, node)) = self.program.as_mut().zip(self.node.as_mut()) {
+                    if let Some((program, node)) =
+                        self.program.as_mut().zip(self.node.as_deref_mut())
+                    {
                         program.on_output(self.clock, output, node);
                     }
                 }
@@ -83,7 +85,7 @@ impl<T: Transport> Driver<T> {
     }
 
     fn poll_output(&mut self) -> Option<Output> {
-        let node = self.node.as_mut()?;
+        let node = self.node.as_deref_mut()?;
         match &mut self.link_sockets {
             Some(sockets) => sockets.poll_output(node),
             None => node.poll_output(),
@@ -175,7 +177,7 @@ impl<T: Transport> Driver<T> {
             Effect::Link(event) => {
                 let links = self
                     .node
-                    .as_ref()
+                    .as_deref()
                     .and_then(Node::links)
                     .expect("they have an event");
                 knet::log::event(links.knet().config(), &event);
@@ -241,7 +243,7 @@ impl<T: Transport> Driver<T> {
 
     fn on_event(&mut self, event: Event) {
         self.log.event(&event);
-        if let Some((node, diagnostic)) = self.node.as_ref().zip(notable_diagnostic(&event)) {
+        if let Some((node, diagnostic)) = self.node.as_deref().zip(notable_diagnostic(&event)) {
             self.news.publish(node.stack().config().me().0, &diagnostic);
         }
         match event {

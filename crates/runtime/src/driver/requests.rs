@@ -20,7 +20,7 @@ use crate::{Counters, Ended, KnetTransport, Network, RequestError, Socket, Stati
 
 impl<T: Transport> Driver<T> {
     fn statistics(&self) -> Statistics {
-        let node = self.node.as_ref();
+        let node = self.node.as_deref();
         let visits = node.and_then(|node| node.stack().engine().ring().visits());
         Statistics {
             since_token: visits.map(|visits| self.clock.now().since(visits.accepted)),
@@ -83,7 +83,7 @@ impl<T: Transport> Driver<T> {
 
     pub(super) fn on_control(&mut self, control: Option<Control>) -> Result<(), Ended> {
         match control {
-            Some(Control::Query(query)) => query(self.node.as_ref().map(Node::stack)),
+            Some(Control::Query(query)) => query(self.node.as_deref().map(Node::stack)),
             Some(Control::Act(act)) => {
                 if let Some(node) = &mut self.node {
                     act(node, self.clock.now());
@@ -181,7 +181,7 @@ impl<T: Transport> Driver<T> {
         if let Some(sockets) = &self.link_sockets {
             counters += sockets.counters();
         }
-        if let Some(links) = self.node.as_ref().and_then(Node::links) {
+        if let Some(links) = self.node.as_deref().and_then(Node::links) {
             counters.rejected += links.knet().stats().unlisted();
         }
         counters

@@ -48,7 +48,7 @@ pub(super) enum Daemon {
 #[derive(Debug)]
 pub(super) struct Hosted {
     /// The node, which the loop lends out between ticks; `None` until the loop has created it.
-    pub(super) node: Option<Node>,
+    pub(super) node: Option<Box<Node>>,
     /// The interface poll of implementations that fall back to 127.0.0.1.
     pub(super) interface_poll: Option<InterfacePoll>,
 }
@@ -175,7 +175,7 @@ impl StepHost {
     pub(super) fn node(&self) -> Option<&Stack> {
         match &self.daemon {
             Daemon::Runs(running) => Some(running.node.stack()),
-            Daemon::Hosted(hosted) => hosted.node.as_ref().map(Node::stack),
+            Daemon::Hosted(hosted) => hosted.node.as_deref().map(Node::stack),
             _ => None,
         }
     }

@@ -50,7 +50,7 @@ pub trait EventLoops: Debug {
     fn deliver(&mut self, flight: &PacketInFlight) -> bool;
 
     /// Exchanges `node` with the place in which a machine's loop leaves its node while it waits.
-    fn swap_node(&mut self, of: NodeId, node: &mut Option<Node>);
+    fn swap_node(&mut self, of: NodeId, node: &mut Option<Box<Node>>);
 
     /// Runs all loops for one [`TICK`], and returns what they have done, in order.
     fn tick(&mut self, network: &Network) -> Vec<(Incarnation, Report)>;

@@ -255,7 +255,7 @@ impl EventLoops for Loops {
         system.deliver(from, to, &flight.bytes) != Delivery::Full
     }
 
-    fn swap_node(&mut self, of: NodeId, node: &mut Option<Node>) {
+    fn swap_node(&mut self, of: NodeId, node: &mut Option<Box<Node>>) {
         if let Some(slot) = &self.hosts[&of].system.node_slot {
             std::mem::swap(node, &mut slot.lock().expect("swaps don't panic"));
         }
