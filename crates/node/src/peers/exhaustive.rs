@@ -5,7 +5,7 @@
 //! members have left. In no state may two disjoint sets of nodes each be able to form a ring in
 //! which all members have quorum. The exception is that each has a node with `two_node`.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -47,6 +47,24 @@ enum Action {
     Request(usize),
 }
 
+/// One host's part in an action.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Input {
+    /// The offer with this [`Host::offer_digest`].
+    Offer(u64),
+    Store,
+    /// A ring with this sequence number, and these members as bits.
+    Ring(u32, u32),
+    Restart(bool),
+    Leave,
+    /// The change with this index in [`Case::changes`].
+    Request(usize),
+}
+
+/// For a host's fingerprint and an input, the host afterwards, and whether it accepted the input.
+/// The many worlds consist of comparatively few hosts, so each reaction is computed only once.
+type Reactions = BTreeMap<(u64, Input), (Rc<Host>, bool)>;
+
 #[derive(Clone)]
 struct Host {
     agreement: Agreement,
@@ -57,6 +75,12 @@ struct Host {
     is_two_node: bool,
     stored: Option<String>,
     writing: Option<String>,
+    /// A hash of the host's whole state.
+    fingerprint: u64,
+    /// A hash of only the state by which the search tells worlds apart.
+    digest: u64,
+    /// A hash of the host's id, and of the datagram in which it offers its list.
+    offer_digest: u64,
 }
 
 fn members_of(set: u32) -> Vec<NodeId> {
@@ -79,6 +103,9 @@ impl Host {
             is_two_node: false,
             stored,
             writing: None,
+            fingerprint: 0,
+            digest: 0,
+            offer_digest: 0,
         };
         host.configure(&host.agreement.ring_config());
         Some(host)
@@ -111,6 +138,33 @@ impl Host {
         assert!(self.agreement.on_stored(NOW));
         self.settle();
     }
+
+    fn hear(&mut self, sender: &Agreement) {
+        let offer = sender.offer();
+        let content = Topic::Peers.content(&offer).unwrap();
+        self.agreement.on_datagram(NOW, sender.me(), content);
+        let was_writing = self.writing.is_some();
+        self.settle();
+        let is_adopted = |text: &String| content.ends_with(text.as_bytes());
+        if !was_writing && self.writing.as_ref().is_some_and(is_adopted) {
+            self.store();
+        }
+    }
+
+    /// Computes the hashes of a host that won't change any more.
+    fn freeze(mut self) -> Rc<Self> {
+        let mut hasher = DefaultHasher::new();
+        self.agreement.hash_state(&mut hasher);
+        self.digest = hasher.finish();
+        format!("{:?}", self.agreement).hash(&mut hasher);
+        (self.admitted, self.quorums, self.is_two_node).hash(&mut hasher);
+        (&self.stored, &self.writing).hash(&mut hasher);
+        self.fingerprint = hasher.finish();
+        let mut hasher = DefaultHasher::new();
+        (self.agreement.me(), self.agreement.offer()).hash(&mut hasher);
+        self.offer_digest = hasher.finish();
+        self.into()
+    }
 }
 
 #[derive(Clone)]
@@ -122,7 +176,7 @@ struct World {
 
 impl World {
     /// Founds the cluster. Each node that a change adds runs already, with all nodes in its list.
-    fn new(case: &Case) -> Self {
+    fn new(case: &Case, known: &mut Reactions) -> Self {
         let added = case.changes.iter().filter_map(|change| change.added());
         let count = added.map(|(id, _)| id.0).fold(case.founders, u32::max);
         let start = |me| {
@@ -135,18 +189,22 @@ impl World {
                 is_durable: true,
                 ..AgreementSettings::default()
             };
-            Rc::new(Host::start(settings.into(), None).unwrap())
+            Host::start(settings.into(), None).unwrap().freeze()
         };
         let mut world = Self {
             hosts: (1..=count).map(start).collect(),
             requests: 0,
             faults: 0,
         };
-        world.apply(case, &Action::Ring(members_of((1 << case.founders) - 1)));
+        world.apply(
+            case,
+            &Action::Ring(members_of((1 << case.founders) - 1)),
+            known,
+        );
         for _ in 0..3 {
             for action in world.actions(case) {
                 if matches!(action, Action::Deliver(..) | Action::Store(_)) {
-                    world.apply(case, &action);
+                    world.apply(case, &action, known);
                 }
             }
         }
@@ -200,54 +258,77 @@ impl World {
         actions
     }
 
-    fn apply(&mut self, case: &Case, action: &Action) {
-        match action {
+    /// Gives an input to a host, and returns true if the host accepts it. `react` does that on a
+    /// copy of the host, unless the reaction is known.
+    fn feed(
+        &mut self,
+        index: usize,
+        input: Input,
+        known: &mut Reactions,
+        react: impl FnOnce(&mut Host) -> bool,
+    ) -> bool {
+        let host = &mut self.hosts[index];
+        let (next, is_accepted) = known.entry((host.fingerprint, input)).or_insert_with(|| {
+            let mut next = Host::clone(host);
+            let is_accepted = react(&mut next);
+            (next.freeze(), is_accepted)
+        });
+        *host = next.clone();
+        *is_accepted
+    }
+
+    fn apply(&mut self, case: &Case, action: &Action, known: &mut Reactions) {
+        match *action {
             Action::Deliver(from, to) => {
-                let (sender, offer) = (
-                    self.hosts[*from].agreement.me(),
-                    self.hosts[*from].agreement.offer(),
-                );
-                let host = Rc::make_mut(&mut self.hosts[*to]);
-                let content = Topic::Peers.content(&offer).unwrap();
-                host.agreement.on_datagram(NOW, sender, content);
-                let was_writing = host.writing.is_some();
-                host.settle();
-                let is_adopted = |text: &String| content.ends_with(text.as_bytes());
-                if !was_writing && host.writing.as_ref().is_some_and(is_adopted) {
-                    host.store();
-                }
+                let sender = self.hosts[from].clone();
+                self.feed(to, Input::Offer(sender.offer_digest), known, |host| {
+                    host.hear(&sender.agreement);
+                    true
+                });
             }
-            Action::Store(index) => Rc::make_mut(&mut self.hosts[*index]).store(),
-            Action::Ring(members) => {
+            Action::Store(index) => {
+                self.feed(index, Input::Store, known, |host| {
+                    host.store();
+                    true
+                });
+            }
+            Action::Ring(ref members) => {
                 self.faults += 1;
                 let id = RingId::new(members[0], self.faults.into());
+                let set = members.iter().map(|node| 1 << (node.0 - 1)).sum();
                 for node in members {
-                    let host = Rc::make_mut(&mut self.hosts[node.0 as usize - 1]);
-                    host.agreement.on_ring(NOW, id, members);
-                    host.settle();
+                    let input = Input::Ring(self.faults, set);
+                    self.feed(node.0 as usize - 1, input, known, |host| {
+                        host.agreement.on_ring(NOW, id, members);
+                        host.settle();
+                        true
+                    });
                 }
             }
             Action::Restart(index, is_wiped) => {
                 self.faults += 1;
-                let host = &mut self.hosts[*index];
-                let stored = host.stored.clone().filter(|_| !is_wiped);
-                if let Some(started) = Host::start(host.settings.clone(), stored) {
-                    *host = started.into();
-                }
+                self.feed(index, Input::Restart(is_wiped), known, |host| {
+                    let stored = host.stored.clone().filter(|_| !is_wiped);
+                    let started = Host::start(host.settings.clone(), stored);
+                    started.map(|started| *host = started).is_some()
+                });
             }
             Action::Leave(index) => {
                 self.faults += 1;
-                let host = Rc::make_mut(&mut self.hosts[*index]);
-                host.agreement.leave(NOW);
-                host.settle();
+                self.feed(index, Input::Leave, known, |host| {
+                    host.agreement.leave(NOW);
+                    host.settle();
+                    true
+                });
             }
             Action::Request(index) => {
-                let host = Rc::make_mut(&mut self.hosts[*index]);
-                let result = host
-                    .agreement
-                    .request(NOW, &case.changes[self.requests], &());
-                self.requests += usize::from(result.is_ok());
-                host.settle();
+                let change = &case.changes[self.requests];
+                let is_accepted = self.feed(index, Input::Request(self.requests), known, |host| {
+                    let result = host.agreement.request(NOW, change, &());
+                    host.settle();
+                    result.is_ok()
+                });
+                self.requests += usize::from(is_accepted);
             }
         }
     }
@@ -271,7 +352,7 @@ impl World {
         let mut hasher = DefaultHasher::new();
         (self.requests, self.faults).hash(&mut hasher);
         for host in &self.hosts {
-            host.agreement.hash_state(&mut hasher);
+            host.digest.hash(&mut hasher);
         }
         hasher.finish()
     }
@@ -284,7 +365,8 @@ fn address(id: u32) -> String {
 /// Visits all states of a case, and returns their number.
 fn search(case: &Case) -> usize {
     let (mut seen, mut has_finished) = (BTreeSet::new(), false);
-    let (mut pending, mut path) = (vec![(World::new(case), 0, None)], Vec::new());
+    let mut known = Reactions::new();
+    let (mut pending, mut path) = (vec![(World::new(case, &mut known), 0, None)], Vec::new());
     while let Some((world, depth, action)) = pending.pop() {
         path.truncate(depth);
         path.push(action);
@@ -293,7 +375,7 @@ fn search(case: &Case) -> usize {
         has_finished |= world.requests == case.changes.len() && world.hosts.iter().all(is_at_goal);
         for action in world.actions(case) {
             let mut next = world.clone();
-            next.apply(case, &action);
+            next.apply(case, &action, &mut known);
             if seen.insert(next.digest()) {
                 pending.push((next, depth + 1, Some(action)));
             }
