@@ -26,7 +26,7 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - uses: Swatinem/rust-cache@v2
       - run: .ci/install long
-      - run: rm -rf target/long crates/xtask/results.json && cargo xtask long ${{ matrix.jobs }}
+      - run: rm -rf target/long && cargo xtask long ${{ matrix.jobs }}
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -8,10 +8,13 @@ from hosts import ROOT
 BUSY, HOSTS, IDLE = "busy", "hosts", "idle"
 
 # The paths that can affect a part's result, as pathspecs of git.
+COMMON_INPUTS = ("Cargo.toml", "Cargo.lock")
 LIBRARY = tuple(f"crates/{it}" for it in "conf faults manager map node picture replica ringwright runtime scheduler step totem turmoil".split())
 SIMULATIONS = (*LIBRARY, "sims", ":!sims/mutants")
 RINGS = (*SIMULATIONS, ":!sims/tests")
 REPLICAS = ("crates/replica", "crates/map")
+NODES = (*REPLICAS, *(f"crates/{it}" for it in ("manager", "node", "scheduler", "totem")))
+MODELS = (*NODES, "crates/conf", "crates/faults", "crates/step", "sims/model")
 PROGRAMS = (*LIBRARY, "crates/daemon", "crates/explain", "crates/testbed", "benches", "crates/xtask/hosts.py")
 
 # Each row has a part, a seed, a property and a kind.
@@ -20,13 +23,13 @@ KNOWN_SLOW = [it.split(maxsplit=3) for it in (ROOT / "crates/xtask/known-slow.tx
 
 @dataclass(frozen=True)
 class Part:
-    # The name on the command line and on the page of evidence.
+    # The name on the command line and in the report.
     name: str
-    # What the part checks.
+    # What the part checks, as docs/internals/releasing.md says it.
     subject: str
     # A shell command. `{}` stands for one of the arguments.
     command: str
-    # The paths that can affect the result, besides the workspace's manifest and lock file.
+    # The paths that can affect the result, besides COMMON_INPUTS.
     inputs: tuple
     # The part has one job for each argument.
     arguments: tuple = ("",)
@@ -98,14 +101,14 @@ PARTS = [
     Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
          f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model --test simulations && '
-         '"$CARGO_TARGET_DIR/sim/ringwright-model" {}', (*REPLICAS, "crates/node", "crates/totem", "sims/model"), ("2 1", "4 0")),
+         '"$CARGO_TARGET_DIR/sim/ringwright-model" {}', MODELS, ("2 1", "4 0")),
     Part("quorums", "every state of votequorum within the large bounds, under all options",
-         f"{TEST} {SHARED} -p ringwright-model --test votequorum {LONG} --nocapture", ("crates/totem", "sims/model")),
+         f"{TEST} {SHARED} -p ringwright-model --test votequorum {LONG} --nocapture", MODELS),
     Part("holders", "every sequence of up to 4 faults on leases, under each kind of quorum",
-         f"{TEST} {SHARED} -p ringwright-manager --lib {LONG} --nocapture", ("crates/totem", "crates/manager")),
+         f"{TEST} {SHARED} -p ringwright-manager --lib {LONG} --nocapture", NODES),
     Part("lists", "every order of events in changes of the list of nodes, and 2,000 lives of nodes",
          f"{TEST} {SHARED} -p ringwright-node --lib {LONG} --nocapture && "
-         f"RINGWRIGHT_SCHEDULES=2000 {TEST} {SHARED} -p ringwright-node --test node lives::", ("crates/totem", "crates/manager", "crates/node")),
+         f"RINGWRIGHT_SCHEDULES=2000 {TEST} {SHARED} -p ringwright-node --test node lives::", NODES),
     Part("mutants", "each deliberate fault is found", "crates/xtask/mutants {}", (*LIBRARY, "sims", "crates/xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "crates/xtask/fuzz 300 {}", (*PROGRAMS, "fuzz", "crates/xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",
@@ -123,6 +126,8 @@ PARTS = [
          CAMPAIGNS, HOSTS),
     Part("device", "200 random faults on two nodes with a real quorum device", "crates/xtask/lab long_faults_with_a_quorum_device", PROGRAMS, lane=HOSTS),
     Part("links", "failing links under load, with four changes of the key", "RINGWRIGHT_ROUNDS=4 crates/xtask/lab links_and_nodes_fail_under_load", PROGRAMS, lane=HOSTS),
+    Part("measure", "the measurements of size and distance run",
+         f"{TEST} --workspace --test measure {LONG}", PROGRAMS, lane=HOSTS),
     Part("systems", "the leader example with musl and under wine", "crates/xtask/systems {}", (*LIBRARY, "crates/xtask/systems", "docs/embedding/cluster.md"),
          ("musl", "wine"), HOSTS),
     task("installed", "the Debian package on hosts with systemd", "crates/xtask/packages", "crates/xtask/booted.sh"),
