@@ -37,6 +37,9 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo +1.95 run --locked
       - run: cargo +1.95 test --locked --no-fail-fast
+      - run: >-
+          cargo +1.95 test --locked --no-fail-fast
+          -p ringwright-replica -p ringwright-replication-sims -p ringwright-unify
       - run: cargo +1.95 build --locked -p ringwright-explain -p ringwright-benches
 
   lints:

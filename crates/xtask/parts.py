@@ -11,7 +11,7 @@ BUSY, HOSTS, IDLE = "busy", "hosts", "idle"
 COMMON_INPUTS = ("Cargo.toml", "Cargo.lock")
 LIBRARY = tuple(f"crates/{it}" for it in "conf faults manager map node picture replica ringwright runtime scheduler step totem turmoil".split())
 SIMULATIONS = (*LIBRARY, "sims", ":!sims/mutants")
-RINGS = (*SIMULATIONS, ":!sims/tests")
+RINGS = (*SIMULATIONS, ":!sims/tests", ":!sims/replication")
 REPLICAS = ("crates/replica", "crates/map")
 NODES = (*REPLICAS, *(f"crates/{it}" for it in ("manager", "node", "scheduler", "totem")))
 MODELS = (*NODES, "crates/conf", "crates/faults", "crates/step", "sims/model")
@@ -47,8 +47,9 @@ def replay(name, subject, options, *counts):
     return Part(name, subject, f'{build} && "$CARGO_TARGET_DIR/sim/replay" {options} --seeds {{}}', RINGS, seeds(*counts))
 
 
-def search(name, subject, test, *counts, environment="", options=""):
-    return Part(name, subject, f"{environment} RINGWRIGHT_SCHEDULES={{}} {SIMULATE} {test} -- --nocapture{options}", SIMULATIONS, seeds(*counts))
+def search(name, subject, test, *counts, environment="", options="", program=None):
+    command = f"{environment} RINGWRIGHT_SCHEDULES={{}} {program or SIMULATE} {test} -- --nocapture{options}"
+    return Part(name, subject, command, SIMULATIONS, seeds(*counts))
 
 
 def task(name, subject, *inputs, lane=HOSTS):
@@ -68,14 +69,15 @@ TEST = "cargo test --locked --no-fail-fast"
 # Selecting the simulations gives other packages the same features, and so one build of the core.
 SHARED = "--profile sim -p ringwright-sims"
 SIMULATE = f"{TEST} {SHARED} --test simulations"
+REPLICATE = f"{TEST} {SHARED} -p ringwright-replication-sims --test replication"
 LONG = "-- --ignored long_"
 CAMPAIGNS = ("over_udpu", "over_knet", "in_a_patient_ring", "without_fence_devices", "under_pacemaker")
 
 PARTS = [
-    search("embedded", "a program on the production loop, under all faults", "under_all_faults", 10_000, 100),
-    search("lifecycle", "upgrades, bad disks, replacements and restores", "in_a_clusters_life", 600, 3),
-    search("coordination", "leaders, shards and replicas on `Step`", "outlast_replaced", 1000, 5),
-    search("own-resources", "a program's own resources", "two_holders_or_none", 200, 2),
+    search("embedded", "a program on the production loop, under all faults", "under_all_faults", 10_000, 100, program=REPLICATE),
+    search("lifecycle", "upgrades, bad disks, replacements and restores", "in_a_clusters_life", 600, 3, program=REPLICATE),
+    search("coordination", "leaders, shards and replicas on `Step`", "outlast_replaced", 1000, 5, program=REPLICATE),
+    search("own-resources", "a program's own resources", "two_holders_or_none", 200, 2, program=REPLICATE),
     search("billing", "a service on axum, with clients and a database", "the_right_service", 100, 2),
     Part("replica", "20,000 schedules of replication, and 800 of load",
          f"RINGWRIGHT_SCHEDULES=20000 {TEST} --profile sim -p ringwright-replica --test schedules", REPLICAS),
@@ -98,7 +100,8 @@ PARTS = [
     search("wrap", "random schedules with counters that wrap", "tells_a_wrapping_ring", 1000, 1),
     Part("ring-change", "every placement of two faults in a change of the ring", f"{SIMULATE} two_faults_{{}} -- --ignored --nocapture", SIMULATIONS,
          ("after_a_false_alarm", "during_a_join")),
-    Part("scenarios", "the long scenarios", f"{SIMULATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
+    Part("scenarios", "the long scenarios",
+         f"{SIMULATE} {LONG} && {REPLICATE} {LONG} && {TEST} {SHARED} -p ringwright-step --lib {LONG}", SIMULATIONS),
     Part("exhaustive", "every sequence of 4 faults, and of 2 faults with an interruption",
          f'cargo build --locked {SHARED} -p ringwright-model --bin ringwright-model --test simulations && '
          '"$CARGO_TARGET_DIR/sim/ringwright-model" {}', MODELS, ("2 1", "4 0")),

@@ -1,5 +1,5 @@
-//! The root of the test binary `simulations`. All tests of simulated clusters are its modules, so
-//! that they are linked only once.
+//! The root of the test binary `simulations`. The tests of simulated clusters are its modules, so
+//! that they are linked only once. Those of replication are in `sims/replication`.
 
 #[macro_use(apply)]
 extern crate macro_rules_attribute;
@@ -39,20 +39,18 @@ macro_rules! with_twin {
 
 mod bad_input;
 mod checkers;
-mod coordination;
 mod cut_off;
 mod detection;
 mod detector;
+mod digest_table;
 mod digests;
 mod distributions;
 mod earlier_life;
-mod embedded_search;
 mod embedding;
 mod events;
 mod fuzz_corpus;
 mod harsh;
 mod large;
-mod ledger;
 mod links;
 mod master1;
 mod membership;
@@ -62,7 +60,6 @@ mod production_loop;
 mod quorum_device;
 mod random;
 mod reload;
-mod replicas;
 mod resources;
 mod ring_change;
 mod scenarios;

@@ -1,28 +1,13 @@
 //! The recorded digests of all named scenarios, and of the first seeds of each random search.
-//!
-//! A change that only moves or renames code must leave the table as it is. Each row names its
-//! engine and its transport, so the rows that differ show which part a change has affected.
-
-use std::sync::Mutex;
-use std::{fs, thread};
 
 use ringwright_sims::scenario::{self, Engine, Options};
 use ringwright_sims::schedule::Schedule;
-use ringwright_sims::{Digest, Settings, Setup, Step, Turmoil, run};
+use ringwright_sims::{Settings, Setup, Step, Turmoil, run};
 
-use crate::{coordination, replicas, resources};
-
-/// The number of recorded seeds of each search.
-const SEEDS: u64 = 50;
+use crate::digest_table::{Job, assert_as_recorded, row, search};
+use crate::resources;
 
 const ENGINES: [Engine; 2] = [Engine::Step, Engine::Turmoil];
-
-/// Runs a simulation, and returns its row of the table.
-type Job = Box<dyn Fn() -> String + Send>;
-
-fn row(subject: &str, engine: Engine, transport: &str, seed: u64, digest: Digest) -> String {
-    format!("{subject:<40} {engine:<7} {transport} {seed:>2} {digest}")
-}
 
 fn transport(settings: &Settings) -> &'static str {
     let is_knet = settings.setup.as_ref().is_some_and(Setup::is_knet);
@@ -55,9 +40,7 @@ fn ring_schedule(schedule: Schedule, engine: Engine, seed: u64) -> String {
 }
 
 fn searches(jobs: &mut Vec<Job>) {
-    let mut add = |run: fn(u64) -> String| {
-        jobs.extend((0..SEEDS).map(|seed| Box::new(move || run(seed)) as Job));
-    };
+    let mut add = |run: fn(u64) -> String| jobs.extend(search(run));
     add(|seed| ring_schedule(Schedule::Random, Engine::Step, seed));
     add(|seed| ring_schedule(Schedule::Random, Engine::Turmoil, seed));
     add(|seed| ring_schedule(Schedule::Swarm, Engine::Step, seed));
@@ -67,14 +50,6 @@ fn searches(jobs: &mut Vec<Job>) {
         let transport = transport(&settings);
         row("resources", Engine::Step, transport, seed, digest)
     });
-    add(|seed| {
-        let digest = coordination::digest(seed);
-        row("coordination", Engine::Step, "udpu", seed, digest)
-    });
-    add(|seed| {
-        let digest = replicas::lifecycle::digest(seed);
-        row("lifecycle", Engine::Turmoil, "knet", seed, digest)
-    });
 }
 
 #[test]
@@ -83,26 +58,5 @@ fn long_digests_are_as_recorded() {
     let mut jobs = Vec::new();
     named_scenarios(&mut jobs);
     searches(&mut jobs);
-    let jobs = Mutex::new(jobs.into_iter());
-    let work = || {
-        let own = std::iter::from_fn(|| jobs.lock().unwrap().next());
-        own.map(|job| job()).collect::<Vec<_>>()
-    };
-    let mut rows: Vec<_> = thread::scope(|scope| {
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
-        let rows = workers.into_iter().map(|worker| worker.join().unwrap());
-        rows.flatten().collect()
-    });
-    rows.sort_unstable();
-    let recorded: Vec<_> = include_str!("digests.txt").lines().collect();
-    let path = concat!(env!("CARGO_TARGET_TMPDIR"), "/digests.txt");
-    fs::write(path, rows.join("\n") + "\n").unwrap();
-    let changed = rows.iter().filter(|row| !recorded.contains(&row.as_str()));
-    assert!(
-        rows == recorded,
-        "{} of {} digests have changed. If that is meant, copy {path} to sims/tests/digests.txt.",
-        changed.count(),
-        rows.len()
-    );
+    assert_as_recorded(jobs);
 }

@@ -1,5 +1,5 @@
 //! What an operator sees of faults that need real threads and files.
-//! `sims/tests/replicas/health.rs` simulates the other faults.
+//! `sims/replication/tests/replicas/health.rs` simulates the other faults.
 
 use std::path::Path;
 use std::process::Stdio;

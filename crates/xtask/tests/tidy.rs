@@ -78,6 +78,7 @@ fn allowed_dependencies() -> BTreeMap<&'static str, &'static str> {
         ("web", "step run conf"),
         ("model", "totem node step"),
         ("sims", "turmoil step"),
+        ("replication", ""),
         ("daemon", "totem node scheduler conf runtime replica"),
         ("explain", "totem node scheduler conf runtime step run sims"),
         (

@@ -3,7 +3,7 @@
 //!
 //! A [`Machine`] is a disk and the application: it carries out a coordinator's outputs, and
 //! produces its inputs. The [`Judge`] checks what the applications observe. The tests in
-//! `sims/tests/coordination` run them on the `Step` engine under random faults, and the package
+//! `sims/replication` run them on the `Step` engine under random faults, and the package
 //! `ringwright-model` runs them on a model of the ring under all faults within a bound.
 
 mod judge;

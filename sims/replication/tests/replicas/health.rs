@@ -119,7 +119,7 @@ impl Scraped {
         self.scrape(8);
         let rules = concat!(
             env!("CARGO_MANIFEST_DIR"),
-            "/../crates/ringwright/examples/replica-alerts.yml"
+            "/../../crates/ringwright/examples/replica-alerts.yml"
         );
         let mut test = format!(
             "rule_files: [{rules:?}]\nevaluation_interval: 5s\ntests:\n- interval: 5s\n  input_series:\n"

@@ -31,7 +31,7 @@ fn leaders_and_writes_outlast_replaced_machines() {
                 Err(why) => {
                     eprintln!("seed {seed} fails: {why}");
                     eprintln!(
-                        "replay: RINGWRIGHT_SEED={seed} cargo test -p ringwright-sims outlast_replaced"
+                        "replay: RINGWRIGHT_SEED={seed} cargo test --workspace --test replication outlast_replaced"
                     );
                     failed.lock().unwrap().push(seed);
                 }

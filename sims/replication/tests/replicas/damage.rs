@@ -194,7 +194,7 @@ fn the_document_has_the_table() {
         }
     }
     assert!(
-        include_str!("../../../docs/embedding/replicas.md").contains(&table),
+        include_str!("../../../../docs/embedding/replicas.md").contains(&table),
         "{table}"
     );
 }
