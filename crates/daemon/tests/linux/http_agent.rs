@@ -65,7 +65,7 @@ fn run(directory: &Path, action: &str, parameters: &[(&str, &str)]) -> i32 {
 
 #[test]
 #[ignore = "needs curl"]
-fn the_agent_runs_as_long_as_the_service_answers() {
+fn the_agent_runs_while_the_service_answers() {
     let directory = tempfile::tempdir().unwrap();
     let (url, status) = server();
     let act = |action| run(directory.path(), action, &[("url", &url)]);

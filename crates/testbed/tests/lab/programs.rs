@@ -208,7 +208,7 @@ fn a_program_that_sends_without_reading_never_hangs() {
 
 #[test]
 #[ignore = "needs root and network namespaces"]
-fn a_join_only_interrupts_a_message_that_is_too_long_to_keep() {
+fn a_join_only_interrupts_a_message_that_is_too_large_to_keep() {
     let program = compile("interrupted");
     let lab = Lab::up("parts", "RR");
     lab.start_all();
