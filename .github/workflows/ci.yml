@@ -23,6 +23,19 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run
 
+  wide:
+    runs-on: ubuntu-latest
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: rustup component add clippy rustfmt
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: Swatinem/rust-cache@v2
+      - run: .ci/wide
+
   laptop:
     # What a new user does first. The daemon and the tests on real hosts need Linux.
     strategy:
@@ -41,16 +54,6 @@ jobs:
           cargo +1.95 test --locked --no-fail-fast
           -p ringwright-replica -p ringwright-replication-sims -p ringwright-unify
       - run: cargo +1.95 build --locked -p ringwright-explain -p ringwright-benches
-
-  lints:
-    runs-on: ubuntu-latest
-    timeout-minutes: 45
-    steps:
-      - uses: actions/checkout@v4
-      - run: rustup default 1.95 && rustup component add clippy rustfmt
-      - uses: Swatinem/rust-cache@v2
-      - run: cargo fmt --all --check
-      - run: cargo clippy --workspace --all-targets --locked -- -D warnings
 
   packages:
     runs-on: ubuntu-latest

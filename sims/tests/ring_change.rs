@@ -324,13 +324,13 @@ fn every_placement_of_one_fault_is_survived() {
 }
 
 #[test]
-#[ignore = "takes minutes; run by `cargo xtask long`"]
+#[ignore = "takes minutes"]
 fn two_faults_after_a_false_alarm() {
     check_placements(Change::FalseAlarm, 2);
 }
 
 #[test]
-#[ignore = "takes minutes; run by `cargo xtask long`"]
+#[ignore = "takes minutes"]
 fn two_faults_during_a_join() {
     check_placements(Change::Join, 2);
 }

@@ -12,13 +12,14 @@ use std::process::{Command, ExitCode};
 /// arguments.
 const TASKS: &[(&str, &str)] = &[
     ("api", "list the public API in crates/*/api.txt; --check"),
-    (
-        "audit",
-        "lints of tests, licences, duplicates, scripts, the workflow, the book",
-    ),
+    ("audit", "licences, duplicates, the workflows, the book"),
     (
         "browser",
         "build the simulator for browsers, as a page of the book; FILE",
+    ),
+    (
+        "census",
+        "check that the gate runs each test exactly once; the packages in .ci/run",
     ),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
@@ -27,7 +28,7 @@ const TASKS: &[(&str, &str)] = &[
     ),
     (
         "features",
-        "lint each crate with each of its features alone",
+        "lint each promised crate with each of its features alone",
     ),
     (
         "first-cluster",
@@ -67,6 +68,7 @@ const TASKS: &[(&str, &str)] = &[
         "sanitize",
         "the tests of the crate with unsafe code, under valgrind",
     ),
+    ("scripts", "lint and test the Python and shell scripts"),
     (
         "soak",
         "an embedded cluster and a cluster of daemons under load and faults; MINUTES",
