@@ -17,10 +17,7 @@ const TASKS: &[(&str, &str)] = &[
         "browser",
         "build the simulator for browsers, as a page of the book; FILE",
     ),
-    (
-        "census",
-        "check that the gate runs each test exactly once; the packages in .ci/run",
-    ),
+    ("census", "check that the gate runs each test exactly once"),
     ("coverage", "the lines that tests reach; -p PACKAGE"),
     (
         "dashboard",

@@ -49,38 +49,40 @@ class Census(Repository):
         # Only a library that something else uses is built apart from its tests.
         self.write("a/tests/uses.rs", "")
 
-    def census(self, *words):
+    def census(self, others="b"):
+        (self.root / ".cargo/config.toml").unlink(missing_ok=True)
+        self.write(".cargo/config.toml", f'alias.test-others = "test -p {others}"\n')
         subprocess.run(["cargo", "generate-lockfile", "--quiet"], cwd=self.root, check=True)
-        return self.task("census", *words)
+        return self.task("census")
 
-    def assert_finds(self, problem, *words):
-        result = self.census(*words)
+    def assert_finds(self, problem, others="b"):
+        result = self.census(others)
         self.assertEqual(result.returncode, 1)
         self.assertIn(problem, result.stderr)
 
     def test_complete_selections_pass(self):
-        result = self.census("-p", "b")
+        result = self.census()
         self.assertEqual(result.stdout, "each of 2 test functions is in one test program\n")
 
     def test_packages_in_neither_or_both_selections_are_found(self):
-        self.assert_finds("a/src/lib.rs: its 1 tests run 2 times", "-p", "a")
-        self.assert_finds("b/src/lib.rs: its 1 tests run 0 times", "-p", "a")
+        self.assert_finds("a/src/lib.rs: its tests run 2 times", others="a")
+        self.assert_finds("b/src/lib.rs: no test program has its tests", others="a")
 
     def test_a_test_behind_a_feature_is_found_although_another_has_its_name(self):
         self.write("a/src/lib.rs", '#[cfg(feature = "extra")]\nmod m {\n#[test]\nfn works() {}\n}')
-        self.assert_finds("a/src/lib.rs: the test works isn't compiled", "-p", "b")
+        self.assert_finds("a/src/lib.rs: the test works isn't compiled")
 
     def test_a_file_that_no_module_declares_is_found(self):
         self.write("b/src/lost.rs", "#[tokio::test]\nasync fn lost() {}\n")
-        self.assert_finds("b/src/lost.rs: its 1 tests run 0 times", "-p", "b")
+        self.assert_finds("b/src/lost.rs: no test program has its tests")
 
     def test_a_name_that_the_filter_for_long_tests_skips_is_found(self):
         self.write("b/src/lib.rs", "#[test]\n#[ignore]\nfn too_long_to_keep() {}\n")
-        self.assert_finds("too_long_to_keep: the gate skips this name", "-p", "b")
+        self.assert_finds("too_long_to_keep: the gate skips this name")
 
     def test_a_library_with_two_sets_of_features_is_found(self):
         self.write("b/Cargo.toml", '[dependencies]\na = { path = "../a", features = ["extra"] }\n')
-        self.assert_finds("a is built twice", "-p", "b")
+        self.assert_finds("a is built twice")
 
 
 class ReleaseCheck(Repository):
@@ -117,7 +119,7 @@ PARTS = [Part(it, "", f"echo {it} >>target/ran; test ! -e {it}/broken", (it,)) f
         self.assertEqual((status, ran), (0, ["b"]))
         self.assertIn(f"| a | 1 passed | {first} (1) |", report)
         self.assertIn(f"| b | 1 passed | {second} (1) |", report)
-        self.assertIn(f"commit is {second}. Jobs that ran on it: 1. On other code: 1.", report)
+        self.assertIn(f"Jobs that ran on the current commit, {second}: 1.", report)
         self.assertEqual(self.git("status", "--porcelain"), "")
 
     def test_a_failed_job_fails_the_check_and_runs_again(self):
