@@ -57,7 +57,8 @@ fn long_size_and_distance_are_measured() {
     }
 }
 
-/// `sims/replication/tests/replicas/sick.rs` checks the rate of writes under the same faults, in virtual time.
+/// `sims/replication/tests/replicas/sick.rs` checks the rate of writes under the same faults, in
+/// virtual time.
 #[test]
 #[ignore = "runs real replicas in network namespaces"]
 fn writes_are_measured_while_the_sequencer_is_paused_and_another_host_is_far() {

@@ -74,10 +74,14 @@ LONG = "-- --ignored long_"
 CAMPAIGNS = ("over_udpu", "over_knet", "in_a_patient_ring", "without_fence_devices", "under_pacemaker")
 
 PARTS = [
-    search("embedded", "a program on the production loop, under all faults", "under_all_faults", 10_000, 100, program=REPLICATE),
-    search("lifecycle", "upgrades, bad disks, replacements and restores", "in_a_clusters_life", 600, 3, program=REPLICATE),
-    search("coordination", "leaders, shards and replicas on `Step`", "outlast_replaced", 1000, 5, program=REPLICATE),
-    search("own-resources", "a program's own resources", "two_holders_or_none", 200, 2, program=REPLICATE),
+    search("embedded", "a program on the production loop, under all faults", "under_all_faults", 10_000, 100,
+           program=REPLICATE),
+    search("lifecycle", "upgrades, bad disks, replacements and restores", "in_a_clusters_life", 600, 3,
+           program=REPLICATE),
+    search("coordination", "leaders, shards and replicas on `Step`", "outlast_replaced", 1000, 5,
+           program=REPLICATE),
+    search("own-resources", "a program's own resources", "two_holders_or_none", 200, 2,
+           program=REPLICATE),
     search("billing", "a service on axum, with clients and a database", "the_right_service", 100, 2),
     Part("replica", "20,000 schedules of replication, and 800 of load",
          f"RINGWRIGHT_SCHEDULES=20000 {TEST} --profile sim -p ringwright-replica --test schedules", REPLICAS),
@@ -119,7 +123,8 @@ PARTS = [
          f"{TEST} -p ringwright -p ringwright-daemon -p ringwright-explain {LONG}", (*PROGRAMS, "sims")),
     Part("benches", "each benchmark runs", f"{TEST} --workspace --bench '*'", (*PROGRAMS, "sims")),
     task("sanitize", "the crate with unsafe code, under valgrind", lane=BUSY),
-    Part("wide", "`.ci/wide`: each feature alone, other systems, lockd, its runbooks and kubestore", ".ci/wide",
+    Part("wide", "`.ci/wide`: each feature alone, other systems, lockd, its runbooks and kubestore",
+         ".ci/wide",
          (*PROGRAMS, "sims", ".ci", "crates/xtask", "crates/ringwright/examples/lockd/RUNBOOKS.md",
           "crates/ringwright/examples/kubestore/README.md"), lane=HOSTS),
     task("upgrade", "embedded nodes and daemons are upgraded from a pinned commit, and taken back", "crates/xtask/loaded.py"),

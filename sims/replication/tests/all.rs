@@ -1,6 +1,6 @@
 //! The root of the test binary `replication`: simulated clusters with leaders, shards and replicas.
 //!
-//! These tests take long, so they aren't part of `ringwright-sims`, which a plain `cargo test` runs.
+//! These tests take long, so they aren't part of a plain `cargo test`.
 
 mod coordination;
 #[path = "../../tests/digest_table.rs"]
