@@ -117,7 +117,9 @@ PARTS = [
     Part("mutants", "each deliberate fault is found", "crates/xtask/mutants {}", (*LIBRARY, "sims", "crates/xtask/mutants"), names("sims/mutants/*.patch")),
     Part("fuzz", "each fuzzer for five minutes", "crates/xtask/fuzz 300 {}", (*PROGRAMS, "fuzz", "crates/xtask/fuzz"), names("fuzz/corpus/*")),
     Part("unstable", "the search under `tokio_unstable`",
-         f"RUSTFLAGS=--cfg=tokio_unstable {TEST} --target-dir target/unstable -p ringwright-sims --test simulations search:: -- --skip by_hand",
+         f"RUSTFLAGS=--cfg=tokio_unstable {TEST} --target-dir target/unstable -p ringwright-sims "
+         "-p ringwright-replication-sims --test simulations --test replication "
+         "search:: -- --skip by_hand",
          SIMULATIONS),
     Part("programs", "the long tests of `ringwright`, the commands and `explain`",
          f"{TEST} -p ringwright -p ringwright-daemon -p ringwright-explain {LONG}", (*PROGRAMS, "sims")),
