@@ -1,5 +1,6 @@
 //! The root of the test binary `simulations`. The tests of simulated clusters are its modules, so
-//! that they are linked only once. Those of replication are in `sims/replication`.
+//! that they are linked only once. The simulations of leaders, shards and replicas are a separate
+//! test binary, in `sims/replication`.
 
 #[macro_use(apply)]
 extern crate macro_rules_attribute;
